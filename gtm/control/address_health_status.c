@@ -9,12 +9,13 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "daemon/probe/vantage_points.h"
 
 enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
 
 struct address_health {
+	struct loop *loop;
 	struct address_removal *reachability;
 	struct probe_plan *plan; /* owned */
 	uint64_t edges_hash;     /* of the view for which the local probes were listed */
@@ -220,37 +221,47 @@ const struct address_summary *address_health_summary(const struct address_health
 	return address_removal_summary(health->reachability);
 }
 
-void address_health_save(struct address_health *health, const char *path)
+static bool encode_address_health(void *health, struct buf *out)
+{
+	address_removal_save(((struct address_health *)health)->reachability, out);
+	return true;
+}
+
+static int decode_address_health(void *arg, struct span bytes)
+{
+	struct address_health *health = arg;
+
+	address_removal_load(health->reachability, bytes, loop_now(health->loop));
+	return 0;
+}
+
+static struct saved_state reachable_file = {
+	.name = "steering.reachable",
+	.file = &state_plain_cache,
+	.max_bytes = ADDRESS_REMOVAL_MAX_SAVED_BYTES,
+	.encode = encode_address_health,
+	.decode = decode_address_health,
+	.unread = { LOG_LEVEL_WARN, "steer.unread",
+		    "cannot read the steering state; it is rebuilt from probe results" },
+	.unsaved = { LOG_LEVEL_WARN, "steer.unsaved",
+		     "cannot save the steering state; after a restart, earlier probe results are "
+		     "fetched from other members" },
+};
+
+void address_health_save(struct address_health *health, bool waits)
 {
 	uint64_t revision = address_health_summary(health)->memory_revision;
-	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
 	if (revision == health->saved_revision)
 		return;
 	health->saved_revision = revision;
-	address_removal_save(health->reachability, &file);
-	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));
-	if (r < 0)
-		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
-			 kv_str("then", "after a restart, earlier probe results are fetched from "
-					"other members"));
+	if (waits)
+		(void)saved_state_commit(&reachable_file);
+	else
+		saved_state_changed(&reachable_file);
 }
 
-static void address_health_load(struct address_health *health, const char *path, mono_t now)
-{
-	CLEANUP(buf_fini) struct buf file;
-
-	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
-	int r = state_file_load(&state_plain_cache, path, &file);
-	if (r == 0)
-		address_removal_load(health->reachability, buf_span(&file), now);
-	else if (r != -ENOENT)
-		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
-			 kv_str("then", "the state is rebuilt from probe results"));
-}
-
-int address_health_new(const char *path, mono_t now, struct address_health **ret_health)
+int address_health_new(struct loop *loop, struct address_health **ret_health)
 {
 	struct address_health *health = calloc(1, sizeof(*health));
 
@@ -260,8 +271,8 @@ int address_health_new(const char *path, mono_t now, struct address_health **ret
 	}
 	health->gauges = (struct metric_source){ .fn = write_address_gauges, .arg = health };
 	metric_source_add(&health->gauges);
-	if (path)
-		address_health_load(health, path, now);
+	health->loop = loop;
+	(void)saved_state_open(&reachable_file, health);
 	*ret_health = health;
 	return 0;
 }
@@ -270,6 +281,7 @@ void address_health_free(struct address_health *health)
 {
 	if (!health)
 		return;
+	saved_state_close(&reachable_file);
 	metric_source_remove(&health->gauges);
 	address_removal_free(health->reachability);
 	probe_plan_free(health->plan);

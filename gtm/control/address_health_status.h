@@ -12,8 +12,8 @@
 
 struct address_health;
 
-/* Loads the state file at `path`, which may be NULL. Errors: -ENOMEM. */
-int address_health_new(const char *path, mono_t now, struct address_health **ret_health);
+/* Loads the state file. Errors: -ENOMEM. */
+int address_health_new(struct loop *loop, struct address_health **ret_health);
 void address_health_free(struct address_health *health); /* NULL is fine */
 
 /* Takes ownership of the plan, and gives its local probes to the prober. `view` may be NULL. */
@@ -24,8 +24,8 @@ const struct probe_plan *address_health_plan(const struct address_health *health
 int address_health_update(struct address_health *health, struct prober *prober,
 			  const struct view *view, mono_t now);
 const struct address_summary *address_health_summary(const struct address_health *health);
-/* Writes the state file if its content has changed. An error is logged. */
-void address_health_save(struct address_health *health, const char *path);
+/* Saves the state if it has changed, in the background unless `waits`. An error is logged. */
+void address_health_save(struct address_health *health, bool waits);
 
 /* For /status: the number of addresses in each state, and those that fail. Owned by the caller. */
 json_t *address_health_to_json(const struct address_health *health);

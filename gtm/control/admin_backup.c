@@ -10,8 +10,7 @@
 #include "cluster/identity/key_file_format.h"
 #include "cluster/rpc/secret_transfer.h"
 #include "core/base/error.h"
-#include "core/state/state_file.h"
-#include "gtm/control/steering_state_files.h"
+#include "core/state/saved_state.h"
 #include "gtm/update/dynamic_journal.h"
 
 enum { MAX_SNAPSHOTS = 4, SNAPSHOT_MAX_BYTES = 1 << 30, SNAPSHOT_ID_BYTES = 8 };
@@ -123,14 +122,13 @@ static bool find_backup_file(const struct daemon *daemon, const char *name, char
 #include "daemon/feature/backup_files.def"
 #undef X
 	};
-	const char *identity = daemon->conf.cluster ? daemon->conf.cluster->identity : NULL;
 
-	for (size_t i = 0; name && identity && i < ARRAY_LEN(names); i++) {
+	for (size_t i = 0; name && daemon->conf.cluster && i < ARRAY_LEN(names); i++) {
 		const char *slash = strchr(names[i], '/');
 
 		if (strcmp(name, names[i]) == 0)
-			return slash ? small_file_path(identity, slash + 1, ret_path) == 0
-				     : gtm_state_path(daemon, name, ret_path);
+			return saved_path(slash ? SAVED_IN_IDENTITY : SAVED_IN_STATE_OR_IDENTITY,
+					  slash ? slash + 1 : name, ret_path) == 0;
 	}
 	return false;
 }

@@ -285,7 +285,7 @@ static void on_override_route(struct admin_request *request, void *arg)
 	CLEANUP(json_drop) json_t *last = last_in_rule_json(control);
 	if (json_object_size(last))
 		json_object_set(root, "last_in_rule", last);
-	if (request->method == ADMIN_POST && gtm_overrides_are_unsaved(control))
+	if (request->method == ADMIN_POST && steering_files_lack_overrides())
 		json_object_set_new(root, "unsaved", json_true());
 	admin_reply_json(request, TAKE(root));
 }

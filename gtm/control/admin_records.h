@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "daemon/lifecycle/startup_shutdown.h"
 #include "gtm/control/alias_endpoint_targets.h"
 #include "gtm/control/delegation_watch.h"
 #include "gtm/replica/replica.h"

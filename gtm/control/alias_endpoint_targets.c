@@ -1,27 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * alias_endpoint_targets: changes are saved within a second, because the new process of a binary
- * upgrade reads the file before this one knows of it.
+ * alias_endpoint_targets: changes are saved within a second, so that they outlast a crash.
  */
 #include "gtm/control/alias_endpoint_targets.h"
 
 #include "core/base/error.h"
 #include "core/log/log.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "gtm/conf/compiled.h"
-#include "gtm/control/steering_state_files.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/resolve/target_refresh_cache.h"
 #include "gtm/steer/alias_answers.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/zone.h"
 
-#define TARGETS_FILE "targets.json"
+enum { SAVE_MS = 5 * 60 * 1000 };
 enum { CPU_SHARE_DIVISOR = 10 }; /* of the time that applying changes at once may take */
 
 struct gtm_targets {
 	struct gtm_targets_setup setup;
-	struct loop *loop;
 	struct target_cache *cache; /* owned */
 	struct target_set *set;     /* a reference; NULL: none */
 	/* What `set` was built from. Each configuration has zone sets of its own. */
@@ -32,7 +29,6 @@ struct gtm_targets {
 	uint64_t n_signed;
 	uint64_t revision_saved;
 	mono_t rests_until;
-	bool has_served;              /* a process that fails to start must not write the file */
 	struct loop_task change_task; /* tells steering of a new set */
 	struct loop_timer upkeep;     /* each second while there are targets */
 };
@@ -216,7 +212,8 @@ static void schedule_target_upkeep(struct gtm_targets *targets)
 {
 	struct loop_timer *timer = &targets->upkeep;
 
-	loop_timer_set(timer, mono_min(timer->at, mono_add_ms(loop_now(targets->loop), MS_PER_S)));
+	loop_timer_set(timer,
+		       mono_min(timer->at, mono_add_ms(loop_now(targets->setup.loop), MS_PER_S)));
 }
 
 struct target_set *gtm_targets_served(struct gtm_targets *targets)
@@ -245,7 +242,7 @@ struct target_set *gtm_targets_served(struct gtm_targets *targets)
 	targets->zones = zone_set_of(snapshot_ref(zone_set_snapshot(config->zones)));
 	targets->revision = revision;
 	if ((uintptr_t)targets->set != before)
-		loop_defer_soon(targets->loop, &targets->change_task);
+		loop_defer_soon(targets->setup.loop, &targets->change_task);
 	if (targets->set)
 		schedule_target_upkeep(targets);
 	return targets->set;
@@ -256,9 +253,8 @@ static void on_targets_changed(void *arg)
 	struct gtm_targets *targets = arg;
 	mono_t began = mono_read();
 
-	targets->has_served |= targets->setup.daemon->phase == DAEMON_SERVING;
 	gtm_targets_served(targets);
-	loop_undefer(targets->loop, &targets->change_task);
+	loop_undefer(targets->setup.loop, &targets->change_task);
 	targets->setup.on_change(targets->aliases_are_stale, targets->setup.arg);
 	targets->rests_until =
 		mono_add_ms(began, CPU_SHARE_DIVISOR * mono_diff_ms(mono_read(), began));
@@ -270,7 +266,7 @@ static void on_target_resolved(void *arg)
 {
 	struct gtm_targets *targets = arg;
 
-	if (!mono_before(loop_now(targets->loop), targets->rests_until))
+	if (!mono_before(loop_now(targets->setup.loop), targets->rests_until))
 		on_targets_changed(targets);
 }
 
@@ -279,7 +275,7 @@ static void on_target_resolved(void *arg)
 static bool alias_signatures_are_due(const struct gtm_targets *targets)
 {
 	const struct alias_table_facts facts = alias_table_describe(targets->aliases);
-	int64_t now_s = loop_wall_s(targets->loop);
+	int64_t now_s = loop_wall_s(targets->setup.loop);
 
 	return now_s >= facts.renew_s || now_s < facts.signed_s;
 }
@@ -293,7 +289,7 @@ int gtm_targets_aliases(struct gtm_targets *targets, const struct steer_table *s
 		.steer = steer,
 		.signer_of = gtm_signer_of,
 		.before = targets->aliases,
-		.now_s = loop_wall_s(targets->loop),
+		.now_s = loop_wall_s(targets->setup.loop),
 	};
 	struct alias_table *table;
 
@@ -316,66 +312,38 @@ int gtm_targets_aliases(struct gtm_targets *targets, const struct steer_table *s
 
 /* ---- targets.json ---- */
 
-struct targets_write {
-	struct state_write write;
-	json_t *root;
-};
-
-static void targets_write_run(struct state_write *write)
+static bool encode_saved_targets(void *arg, struct buf *out)
 {
-	const json_t *root = CONTAINER_OF(write, struct targets_write, write)->root;
-	int r = root ? state_file_save_json(&state_json, write->path, root) : -ENOMEM;
-
-	if (r < 0)
-		LOG_WARN("target.unsaved", kv_str("file", write->path), kv_err(r),
-			 kv_str("msg",
-				"the addresses of host-name targets cannot be saved; after a "
-				"restart, they are unknown until a resolver responds"));
-}
-
-static void targets_write_free(struct state_write *write)
-{
-	struct targets_write *entry = CONTAINER_OF(write, struct targets_write, write);
-
-	json_decref(entry->root);
-	free(entry);
-}
-
-void gtm_targets_save(struct gtm_targets *targets)
-{
-	if (!targets || !targets->has_served)
-		return;
+	struct gtm_targets *targets = arg;
 	uint64_t revision = target_cache_count(targets->cache).revision;
-	struct targets_write *entry =
-		revision != targets->revision_saved ? calloc(1, sizeof(*entry)) : NULL;
-	if (!entry || !gtm_state_path(targets->setup.daemon, TARGETS_FILE, entry->write.path)) {
-		free(entry);
-		return;
-	}
-	entry->write.run = targets_write_run;
-	entry->write.free = targets_write_free;
-	entry->root = target_cache_save(targets->cache);
+
+	if (revision == targets->revision_saved)
+		return false;
+	CLEANUP(json_drop) json_t *root = target_cache_save(targets->cache);
+	json_into(out, root);
 	targets->revision_saved = revision;
-	state_file_submit(&entry->write);
+	return true;
 }
 
-static void load_saved_targets(struct gtm_targets *targets)
+static int decode_saved_targets(void *targets, struct span bytes)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf file;
-
-	buf_init(&file, TARGET_FILE_MAX_BYTES);
-	int r = gtm_state_path(targets->setup.daemon, TARGETS_FILE, path)
-			? state_file_load(&state_json, path, &file)
-			: -ENOENT;
-	if (r == 0)
-		r = target_cache_load(targets->cache, buf_span(&file));
-	if (r < 0 && r != -ENOENT && r != -FORMAT_ENEWER)
-		LOG_WARN("target.unread", kv_str("file", path), kv_err(r),
-			 kv_str("msg",
-				"the saved addresses of host-name targets cannot be read; they "
-				"are unknown until a resolver responds"));
+	return err_pass(target_cache_load(((struct gtm_targets *)targets)->cache, bytes));
 }
+
+static struct saved_state targets_file = {
+	.name = "targets.json",
+	.file = &state_json,
+	.max_bytes = TARGET_FILE_MAX_BYTES,
+	.period_ms = SAVE_MS,
+	.encode = encode_saved_targets,
+	.decode = decode_saved_targets,
+	.unread = { LOG_LEVEL_WARN, "target.unread",
+		    "the saved addresses of host-name targets cannot be read; they are unknown "
+		    "until a resolver responds" },
+	.unsaved = { LOG_LEVEL_WARN, "target.unsaved",
+		     "the addresses of host-name targets cannot be saved; after a restart, they "
+		     "are unknown until a resolver responds" },
+};
 
 /* ---- life cycle ---- */
 
@@ -383,8 +351,7 @@ static void on_target_upkeep(void *arg)
 {
 	struct gtm_targets *targets = arg;
 
-	targets->has_served |= targets->setup.daemon->phase == DAEMON_SERVING;
-	gtm_targets_save(targets);
+	saved_state_changed(&targets_file);
 	if (alias_signatures_are_due(targets))
 		targets->setup.on_change(true, targets->setup.arg);
 	if (targets->set)
@@ -397,15 +364,15 @@ int gtm_targets_open(const struct gtm_targets_setup *setup, struct gtm_targets *
 
 	if (!targets)
 		return err_new(-ENOMEM);
-	*targets = (struct gtm_targets){ *setup, .loop = setup->daemon->start.loop };
+	targets->setup = *setup;
 	targets->change_task = (struct loop_task){ .fn = on_targets_changed, .arg = targets };
-	loop_timer_init(&targets->upkeep, targets->loop, on_target_upkeep, targets);
-	int r = target_cache_new(targets->loop, on_target_resolved, targets, &targets->cache);
+	loop_timer_init(&targets->upkeep, targets->setup.loop, on_target_upkeep, targets);
+	int r = target_cache_new(targets->setup.loop, on_target_resolved, targets, &targets->cache);
 	if (r < 0) {
 		free(targets);
 		return err_pass(r);
 	}
-	load_saved_targets(targets);
+	(void)saved_state_open(&targets_file, targets);
 	*ret_targets = targets;
 	return 0;
 }
@@ -414,7 +381,8 @@ void gtm_targets_close(struct gtm_targets *targets)
 {
 	if (!targets)
 		return;
-	loop_undefer(targets->loop, &targets->change_task);
+	saved_state_close(&targets_file);
+	loop_undefer(targets->setup.loop, &targets->change_task);
 	loop_timer_stop(&targets->upkeep);
 	alias_table_unref(targets->aliases);
 	target_set_unref(targets->set);

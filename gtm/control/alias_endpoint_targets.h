@@ -9,16 +9,16 @@
 #include "gtm/resolve/target_snapshot.h"
 
 struct alias_table;
-struct daemon;
 struct gtm_config;
 struct gtm_targets;
+struct loop;
 struct zone_set;
 struct metric_scrape;
 struct steer_table;
 struct target_cache;
 
 struct gtm_targets_setup {
-	const struct daemon *daemon;
+	struct loop *loop;
 	struct gtm_config *const *config; /* the program's variable */
 	/* Steers with the new targets. `aliases_are_stale`: gtm_targets_aliases() is due. */
 	void (*on_change)(bool aliases_are_stale, void *arg);
@@ -27,8 +27,6 @@ struct gtm_targets_setup {
 
 /* Loads targets.json. Call it before the first table is published. Errors: -ENOMEM. */
 int gtm_targets_open(const struct gtm_targets_setup *setup, struct gtm_targets **ret_targets);
-/* Writes targets.json, if it has changed. */
-void gtm_targets_save(struct gtm_targets *targets);
 void gtm_targets_close(struct gtm_targets *targets);
 
 /* The targets of the current configuration and zones. Borrowed; NULL: none. The pointer changes

@@ -52,19 +52,9 @@ static struct daemon *gtm_create(const struct program_start *start)
 	return &control->daemon;
 }
 
-static void steer_new_targets(bool aliases_are_stale, void *arg)
-{
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-
-	control->table_is_stale |= aliases_are_stale;
-	gtm_steer(control);
-}
-
 static int gtm_init(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct gtm_targets_setup targets = { &control->daemon, &control->config,
-						   steer_new_targets, control };
 
 	control->moves = moves_new(loop_now(control->loop));
 	control->dns01 = acme_dns01_new(&control->daemon);
@@ -74,10 +64,24 @@ static int gtm_init(void *arg)
 
 	if (r == 0)
 		r = gtm_config_write_keys(control->config, &control->is_stopping);
-	if (r == 0)
-		r = gtm_config_start(control->config);
-	if (r == 0)
-		r = gtm_targets_open(&targets, &control->targets);
+	return err_pass(r < 0 ? r : gtm_config_start(control->config));
+}
+
+static void steer_new_targets(bool aliases_are_stale, void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	control->table_is_stale |= aliases_are_stale;
+	gtm_steer(control);
+}
+
+/* Reads state files, so it runs after an old process has saved them and passed its sockets. */
+static int open_steering_and_zones(struct gtm_control *control)
+{
+	const struct gtm_targets_setup targets = { control->loop, &control->config,
+						   steer_new_targets, control };
+	int r = gtm_targets_open(&targets, &control->targets);
+
 	if (r == 0)
 		r = gtm_replace_planner(control);
 	if (r == 0)
@@ -93,6 +97,10 @@ static int gtm_listen(void *arg, size_t n_workers)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	CLEANUP(free_drop) struct dns_socket *sockets = NULL;
+	int r = open_steering_and_zones(control);
+
+	if (r < 0)
+		return err_pass(r);
 	struct gtm_worker_setup setup = {
 		.n_workers = n_workers,
 		.is_pinned = control->initial->gtm->dns.pin_workers,
@@ -101,8 +109,7 @@ static int gtm_listen(void *arg, size_t n_workers)
 		.data = control->data,
 		.askers = control->daemon.conf.cluster ? &control->askers : NULL, /* for edges */
 	};
-	int r = gtm_bind_handover(&control->daemon, "dns-clients", "tcp", &setup.handover_fd);
-
+	r = gtm_bind_handover(&control->daemon, "dns-clients", "tcp", &setup.handover_fd);
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
 		r = gtm_worker_new(&control->daemon, &setup);
 	if (r == 0)
@@ -209,10 +216,8 @@ static int gtm_start(void *arg)
 
 static void gtm_start_failed(void *arg, int r)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-
+	(void)arg;
 	LOG_ERROR("gtm.start", kv_err(r));
-	view_unref(TAKE(control->daemon.view)); /* so that no steering state is saved */
 }
 
 /* ---- events ---- */
@@ -224,11 +229,9 @@ static void gtm_phase_changed(void *arg, enum daemon_phase from)
 	(void)from;
 	if (control->daemon.phase != DAEMON_SERVING)
 		return;
-	/* The old process has accepted overrides since this one read the file. */
-	if (control->daemon.features.env.is_upgrade) {
-		gtm_state_merge_overrides(control);
+	/* The overrides that the old process accepted last have just been merged. */
+	if (control->daemon.features.env.is_upgrade)
 		gtm_steer(control);
-	}
 	gtm_xdp_start(control->xdp);
 	notifier_update(control->notifier, control->config, NULL);
 	/* The old process may still answer a secondary's first query, with its own serial. */
@@ -285,8 +288,7 @@ static void gtm_stop(void *arg)
 	control->is_stopping = true;
 	readiness_close(TAKE(control->readiness));
 	thread_pool_free(control->background);
-	gtm_targets_save(control->targets);
-	gtm_state_save_all(control);
+	steering_files_close();
 	notifier_free(control->notifier);
 }
 
@@ -314,7 +316,7 @@ static void gtm_destroy(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
-	free(control->drill);
+	gtm_drills_close(control->drill);
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);
 	dot_certificate_retry_stop(&control->dot_retry);

@@ -60,22 +60,17 @@ struct gtm_control {
 	struct loop_task steer_task;   /* runs it after a new view */
 	struct loop_timer steer_timer; /* and once a second */
 	struct dot_retry dot_retry;
-	bool table_is_stale;      /* the table must be rebuilt */
-	bool is_catching_up;      /* with the cluster's revision: queries wait in the sockets */
-	bool is_provisional;      /* `config` may be rolled back; see feature_hooks.h */
-	bool is_new_revision;     /* the one being loaded; likewise */
-	bool is_final_check;      /* of a revision; likewise */
-	bool is_on_trial;         /* provisional ever since `config` was loaded */
-	bool is_reloading;        /* the background thread is loading the zones */
-	bool is_steering_sound;   /* the planner's decision is known to have no problem to report */
-	json_t *warnings;         /* owned; of the last check: message -> is logged */
-	mono_t warnings_at;       /* the next check */
-	uint64_t overrides_saved; /* revision last saved */
-	uint64_t admission_saved; /* hash last saved */
-	uint64_t holds_saved;     /* likewise */
-	mono_t trim_at;           /* when the last configuration's memory goes back to the system */
-	mono_t admission_at;      /* the next comparison */
-	mono_t save_at;           /* the next full save */
+	bool table_is_stale;    /* the table must be rebuilt */
+	bool is_catching_up;    /* with the cluster's revision: queries wait in the sockets */
+	bool is_provisional;    /* `config` may be rolled back; see feature_hooks.h */
+	bool is_new_revision;   /* the one being loaded; likewise */
+	bool is_final_check;    /* of a revision; likewise */
+	bool is_on_trial;       /* provisional ever since `config` was loaded */
+	bool is_reloading;      /* the background thread is loading the zones */
+	bool is_steering_sound; /* the planner's decision is known to have no problem to report */
+	json_t *warnings;       /* owned; of the last check: message -> is logged */
+	mono_t warnings_at;     /* the next check */
+	mono_t trim_at;         /* when the last configuration's memory goes back to the system */
 	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct thread_pool *background;
 	_Atomic bool is_stopping;     /* the running job should give up */
@@ -151,20 +146,6 @@ void gtm_write_gauges(struct metric_scrape *sheet, void *control);
 /* Call before `table` replaces the one in control->data. */
 void gtm_moves_update(struct gtm_control *control, const struct steer_table *table);
 void on_gtm_moves_route(struct admin_request *request, void *arg);
-
-/* ---- steering_state_files.c ---- */
-
-/* These four log their errors. */
-void gtm_state_load(struct gtm_control *control);
-/* Reads the saved overrides again. */
-void gtm_state_merge_overrides(struct gtm_control *control);
-/* Saves the regions that have failed their probes, if they have changed. */
-void gtm_state_save_holds(struct gtm_control *control);
-/* Writes the parts that are due. */
-void gtm_state_save_due(struct gtm_control *control);
-bool gtm_overrides_are_unsaved(const struct gtm_control *control);
-/* Writes all parts, and waits for the disk. */
-void gtm_state_save_all(struct gtm_control *control);
 
 /* ---- probe_setup.c ---- */
 

@@ -10,15 +10,12 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/json_fields.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "daemon/problems/problem.h"
 #include "gtm/answer/query_sample.h"
-#include "gtm/control/steering_state_files.h"
 #include "gtm/delegation/delegation.h"
 #include "gtm/delegation/delegation_alerts.h"
 #include "gtm/resolve/target_refresh_cache.h"
-
-#define DELEGATIONS_FILE "delegations.json"
 
 enum { GAP_MS = 1000, FIRST_PAUSE_MS = 2000, SETTLE_MS = 60000 };
 enum { MAX_RUNS = 4, MAX_STEERED_TRIED = 16, MAX_FILE_BYTES = 16 << 20 };
@@ -44,7 +41,6 @@ struct watch_run {
 };
 
 struct delegation_watch {
-	const struct daemon *daemon;
 	struct loop *loop;
 	struct gtm_worker_config *const *data;
 	struct resigner *resigner;
@@ -72,43 +68,38 @@ static bool watch_is_on(const struct delegation_watch *watch, size_t i)
 
 /* ---- which delegations have worked ---- */
 
-static void watch_save(const struct delegation_watch *watch)
+static json_t *watch_to_json(void *arg)
 {
-	CLEANUP(json_drop) json_t *root = json_pack("{s:i, s:{}}", "version", 1, "zones");
-	char path[SMALL_FILE_PATH_MAX];
-	struct buf text;
+	const struct delegation_watch *watch = arg;
+	json_t *root = json_pack("{s:i, s:{}}", "version", 1, "zones");
 
-	if (!gtm_state_path(watch->daemon, DELEGATIONS_FILE, path))
-		return;
 	for (size_t i = 0; i < watch_n_zones(watch); i++)
 		json_object_set(json_object_get(root, "zones"),
 				watch->config->gtm->dns.zones[i].name,
 				watch->zones[i].alerts.usual);
-	buf_init(&text, MAX_FILE_BYTES);
-	json_into(&text, root);
-	state_file_submit_bytes(&state_json_cache, path, &text);
+	return root;
 }
 
-/* Returns the number of saved zones. */
-static size_t watch_load(struct delegation_watch *watch)
+static int watch_from_json(void *arg, json_t *root)
 {
-	char path[SMALL_FILE_PATH_MAX], why[160];
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, MAX_FILE_BYTES);
-	if (!gtm_state_path(watch->daemon, DELEGATIONS_FILE, path) ||
-	    state_file_load(&state_json_cache, path, &text) < 0)
-		return 0;
-	CLEANUP(json_drop)
-	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
+	struct delegation_watch *watch = arg;
 	const json_t *zones = json_object_get(root, "zones");
+
 	for (size_t i = 0; i < watch_n_zones(watch); i++) {
 		if (watch_is_on(watch, i))
 			watch->zones[i].alerts.usual = json_incref(
 				json_object_get(zones, watch->config->gtm->dns.zones[i].name));
 	}
-	return json_object_size(zones);
+	return 0;
 }
+
+static struct saved_state delegations_file = {
+	.name = "delegations.json",
+	.file = &state_json_cache,
+	.max_bytes = MAX_FILE_BYTES,
+	.to_json = watch_to_json,
+	.from_json = watch_from_json,
+};
 
 /* ---- one check ---- */
 
@@ -242,7 +233,7 @@ static void watch_take_report(struct delegation_watch *watch, size_t i, const js
 	if (delegation_alerts_update(&zone->alerts, report,
 				     loop_now(watch->loop).ns / NS_PER_MS / MS_PER_S,
 				     MIN(dns->delegation_check_ms, (int64_t)SETTLE_MS) / MS_PER_S))
-		watch_save(watch);
+		saved_state_changed(&delegations_file);
 	watch_log(dns->zones[i].name, raised, zone->alerts.raised);
 	/* Without the parent's DS records, a key that has one would look new. */
 	bool knows_ds = json_is_array(json_object_get(report, "ds"));
@@ -484,8 +475,10 @@ int delegation_watch_reload(struct delegation_watch *watch, struct gtm_config *c
 		before[i] = (struct watched_zone){ 0 };
 	}
 	bool has_dropped = watch_free_zones(before, n_before) > 0;
-	if (zones && (old ? has_dropped : watch_load(watch) > 0))
-		watch_save(watch);
+	if (!zones)
+		saved_state_close(&delegations_file);
+	else if (old ? has_dropped : saved_state_open(&delegations_file, watch) == 0)
+		saved_state_changed(&delegations_file);
 	gtm_config_unref(old);
 	buf_reset(&watch->resolvers);
 	buf_reset(&watch->ds_resolvers);
@@ -499,15 +492,14 @@ int delegation_watch_reload(struct delegation_watch *watch, struct gtm_config *c
 	return zones ? 0 : err_new(-ENOMEM);
 }
 
-int delegation_watch_new(const struct daemon *daemon, struct gtm_worker_config *const *data,
+int delegation_watch_new(struct loop *loop, struct gtm_worker_config *const *data,
 			 struct resigner *resigner, struct delegation_watch **ret_watch)
 {
 	struct delegation_watch *watch = calloc(1, sizeof(*watch));
 
 	if (!watch)
 		return err_new(-ENOMEM);
-	*watch =
-		(struct delegation_watch){ daemon, daemon->start.loop, data, .resigner = resigner };
+	*watch = (struct delegation_watch){ loop, data, .resigner = resigner };
 	watch->problems = (struct problem_source){ watch_report_problems, .arg = watch };
 	buf_init(&watch->resolvers, SIZE_MAX);
 	buf_init(&watch->ds_resolvers, SIZE_MAX);
@@ -522,6 +514,7 @@ void delegation_watch_free(struct delegation_watch *watch)
 	if (!watch)
 		return;
 	watch_stop(watch);
+	saved_state_close(&delegations_file);
 	problem_source_remove(&watch->problems);
 	watch_free_zones(watch->zones, watch_n_zones(watch));
 	gtm_config_unref(watch->config);

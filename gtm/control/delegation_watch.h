@@ -5,13 +5,13 @@
  */
 #pragma once
 
-#include "daemon/lifecycle/startup_shutdown.h"
+#include "core/admin/admin.h"
 #include "gtm/keys/resign_timer.h"
 
 struct delegation_watch;
 
 /* `data` points to the program's variable: what the workers answer from. Errors: -ENOMEM. */
-int delegation_watch_new(const struct daemon *daemon, struct gtm_worker_config *const *data,
+int delegation_watch_new(struct loop *loop, struct gtm_worker_config *const *data,
 			 struct resigner *resigner, struct delegation_watch **ret_watch);
 void delegation_watch_free(struct delegation_watch *watch); /* accepts NULL */
 /* Call with each new configuration. -ENOMEM stops the checks until the next call. */

@@ -4,10 +4,7 @@
 #include <inttypes.h>
 
 #include "core/base/error.h"
-#include "core/base/hash.h"
-#include "core/base/small_file.h"
-#include "core/state/state_file.h"
-#include "gtm/control/steering_state_files.h"
+#include "core/state/saved_state.h"
 #include "gtm/control/xdp_lifecycle.h"
 #include "gtm/drill/plan_forecast.h"
 #include "gtm/steer/steer_clock.h"
@@ -16,45 +13,39 @@ struct gtm_drill {
 	struct gtm_drill_setup setup;
 	struct loop *loop;
 	struct drill_registry registry;
-	uint64_t saved_hash; /* of the packed registry */
-	uint32_t lost_pct;   /* of queries over UDP */
+	uint32_t lost_pct; /* of queries over UDP */
 };
 
 /* ---- the registry ---- */
 
-static const char file_name[] = "drills.json";
-
-static void load_drill_registry(struct gtm_drill *drill)
+static bool encode_drill_registry(void *drill, struct buf *out)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf file;
-
-	buf_init(&file, GOSSIP_RECORD_MAX_BYTES);
-	int r = gtm_state_path(drill->setup.daemon, file_name, path)
-			? state_file_load(&state_json, path, &file)
-			: -ENOENT;
-	if (r == 0)
-		drills_restore(&drill->registry, buf_span(&file), steer_clock_read(drill->loop));
-	else if (r != -ENOENT)
-		LOG_WARN("drill.unread", kv_str("file", path), kv_err(r),
-			 kv_str("then",
-				"past drills and the incident flag are learned from other GTMs"));
+	drills_pack(gtm_drills_registry(drill), out);
+	return out->len > 0 && !out->failed;
 }
 
-static void save_drill_registry(struct gtm_drill *drill, struct span record)
+static int decode_drill_registry(void *arg, struct span bytes)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	uint64_t hash = hash_fixed(record, 0);
+	struct gtm_drill *drill = arg;
 
-	if (hash == drill->saved_hash || !gtm_state_path(drill->setup.daemon, file_name, path))
-		return;
-	drill->saved_hash = hash;
-	int r = state_file_save(&state_json, path, record);
-	if (r < 0)
-		LOG_WARN("drill.unsaved", kv_str("file", path), kv_err(r),
-			 kv_str("then", "after a restart, past drills and the incident flag are "
-					"fetched from other GTMs"));
+	drills_restore(&drill->registry, bytes, steer_clock_read(drill->loop));
+	return 0;
 }
+
+static struct saved_state drills_file = {
+	.name = "drills.json",
+	.file = &state_json,
+	.max_bytes = GOSSIP_RECORD_MAX_BYTES,
+	.merges = true,
+	.encode = encode_drill_registry,
+	.decode = decode_drill_registry,
+	.unread = { LOG_LEVEL_WARN, "drill.unread",
+		    "cannot read the drill history; past drills and the incident flag are fetched "
+		    "from other GTMs" },
+	.unsaved = { LOG_LEVEL_WARN, "drill.unsaved",
+		     "cannot save the drill history; after a restart, past drills and the incident "
+		     "flag are fetched from other GTMs" },
+};
 
 static void merge_peer_drills(struct drill_registry *registry, const struct view *view, mono_t now)
 {
@@ -89,7 +80,7 @@ void gtm_drills_update(struct gtm_drill *drill)
 	if (drill->setup.daemon->cluster)
 		(void)cluster_report_record(drill->setup.daemon->cluster, RECORD_DRILLS,
 					    buf_span(&record));
-	save_drill_registry(drill, buf_span(&record));
+	saved_state_changed(&drills_file);
 }
 
 /* ---- admin routes ---- */
@@ -105,6 +96,8 @@ static void on_drill_route(struct admin_request *request, void *arg)
 	drills_abort_due(req.registry, req.moment);
 	if (request->method == ADMIN_POST) {
 		drills_serve_post(&req);
+		if (!saved_state_is_unsaved(&drills_file)) /* no renewal waits for a bad disk */
+			(void)saved_state_commit(&drills_file);
 		gtm_drills_update(drill);
 	}
 	if (request->status != 200)
@@ -201,7 +194,7 @@ int gtm_drills_open(const struct gtm_drill_setup *setup, struct gtm_drill **ret_
 		return err_new(-ENOMEM);
 	drill->setup = *setup;
 	drill->loop = daemon->start.loop;
-	load_drill_registry(drill);
+	(void)saved_state_open(&drills_file, drill);
 	int r = fault_injector_new(&host, &daemon->faults);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(routes); i++) {
 		r = admin_route_add(daemon->admin, routes[i].path, routes[i].methods, routes[i].fn,
@@ -210,4 +203,10 @@ int gtm_drills_open(const struct gtm_drill_setup *setup, struct gtm_drill **ret_
 			admin_route_share(daemon->admin, routes[i].path, ROLE_GTM);
 	}
 	return err_pass(r);
+}
+
+void gtm_drills_close(struct gtm_drill *drill)
+{
+	saved_state_close(&drills_file);
+	free(drill);
 }

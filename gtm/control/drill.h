@@ -20,8 +20,9 @@ struct gtm_drill_setup {
 	struct planner *const *planner;
 };
 
-/* Errors: -ENOMEM; *ret_drill must be freed even then. */
+/* Errors: -ENOMEM; *ret_drill must be closed even then. */
 int gtm_drills_open(const struct gtm_drill_setup *setup, struct gtm_drill **ret_drill);
+void gtm_drills_close(struct gtm_drill *drill); /* accepts NULL */
 /* Call with each view, and once a second. */
 void gtm_drills_update(struct gtm_drill *drill);
 struct drill_registry *gtm_drills_registry(struct gtm_drill *drill);

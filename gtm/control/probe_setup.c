@@ -4,21 +4,20 @@
  * records return to it in views. Without a cluster it builds one-member views itself, so that
  * static addresses are probed and evaluated by the same code.
  */
-#include "core/base/small_file.h"
 #include "core/base/version.h"
 #include "daemon/probe/prober.h"
 #include "gtm/conf/probe_target_select.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/control_priv.h"
 
-enum { REVIEW_MS = 250, MAX_PAUSE_MS = 1000, SAVE_MS = 1000 };
+enum { REVIEW_MS = 250, MAX_PAUSE_MS = 1000 };
 
 struct gtm_probes {
 	struct prober *prober;
 	struct address_health *addresses;
 	struct gtm_config *config;  /* a reference; `addresses` is configured for it */
 	struct target_set *targets; /* likewise; may be NULL */
-	struct loop_timer review, save;
+	struct loop_timer review;
 	mono_t paused_until; /* no review is scheduled before this */
 	size_t n_left_out;
 };
@@ -72,21 +71,6 @@ static int on_gtm_probe_record(enum record_kind record, struct span bytes, void 
 	return err_pass(publish_probe_record(control, record, bytes));
 }
 
-/* `path` has SMALL_FILE_PATH_MAX bytes. NULL: this process keeps no state on disk. */
-static const char *reachability_path(const struct gtm_control *control, char *path)
-{
-	return gtm_state_path(&control->daemon, "steering.reachable", path) ? path : NULL;
-}
-
-static void on_reachability_save_timer(void *arg)
-{
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	char path[SMALL_FILE_PATH_MAX];
-
-	if (reachability_path(control, path))
-		address_health_save(control->probes->addresses, path);
-}
-
 /* A first certificate is ordered only after its rollout, and may need the new DNS answers. */
 int gtm_probes_plan(const struct gtm_control *control, const struct gtm_conf *gtm,
 		    const struct target_set *targets, struct probe_plan **ret_plan)
@@ -135,7 +119,6 @@ static int update_address_health(struct gtm_control *control)
 {
 	struct gtm_probes *probes = control->probes;
 	const struct address_summary *summary = address_health_summary(probes->addresses);
-	uint64_t revision = summary->memory_revision;
 	const struct decision *decision = planner_decision(control->planner); /* NULL in a reload */
 	mono_t now = loop_now(control->loop);
 	int r = address_health_update(probes->addresses, probes->prober, control->daemon.view, now);
@@ -147,14 +130,11 @@ static int update_address_health(struct gtm_control *control)
 	size_t pause_ms = (request->n_endpoints + request->n_local_checks) / 10;
 	probes->paused_until = mono_add_ms(mono_read(), MIN((int64_t)pause_ms, MAX_PAUSE_MS));
 	schedule_probe_review(probes, summary->update_at);
-	if (revision != summary->memory_revision)
-		loop_timer_set(&probes->save, mono_min(probes->save.at, mono_add_ms(now, SAVE_MS)));
 	planner_set_unreachable(control->planner, summary->unreachable);
-	if (!decision || summary->unreachable == decision->unreachable)
-		return 0;
-	if (control->daemon.phase != DAEMON_STARTING) /* before DNS shows it */
-		on_reachability_save_timer(control);
-	loop_defer_soon(control->loop, &control->steer_task);
+	bool changes_dns = decision && summary->unreachable != decision->unreachable;
+	address_health_save(probes->addresses, changes_dns); /* on disk before DNS shows it */
+	if (changes_dns)
+		loop_defer_soon(control->loop, &control->steer_task);
 	return 0;
 }
 
@@ -215,15 +195,11 @@ void gtm_probes_schedule(struct gtm_control *control)
 
 int gtm_probes_open(struct gtm_control *control)
 {
-	char path[SMALL_FILE_PATH_MAX];
-
 	control->probes = calloc(1, sizeof(*control->probes));
 	if (!control->probes)
 		return err_new(-ENOMEM);
 	loop_timer_init(&control->probes->review, control->loop, on_probes_timer, control);
-	loop_timer_init(&control->probes->save, control->loop, on_reachability_save_timer, control);
-	int r = address_health_new(reachability_path(control, path), loop_now(control->loop),
-				   &control->probes->addresses);
+	int r = address_health_new(control->loop, &control->probes->addresses);
 	if (r == 0)
 		r = prober_new(control->loop, on_gtm_probe_record, control,
 			       &control->probes->prober);
@@ -235,9 +211,6 @@ void gtm_probes_close(struct gtm_control *control)
 	if (!control->probes)
 		return;
 	loop_timer_stop(&control->probes->review);
-	loop_timer_stop(&control->probes->save);
-	if (control->probes->addresses)
-		on_reachability_save_timer(control);
 	prober_free(control->probes->prober);
 	address_health_free(control->probes->addresses);
 	gtm_config_unref(control->probes->config);

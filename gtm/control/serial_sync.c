@@ -6,15 +6,15 @@
 #include "gtm/control/serial_sync.h"
 
 #include "core/base/error.h"
+#include "core/state/saved_state.h"
 #include "daemon/problems/problem.h"
-#include "gtm/control/steering_state_files.h"
 #include "gtm/dnssec/soa_serial.h"
 
 void serial_sync_save(const struct serial_sync *sync)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (gtm_state_path(sync->daemon, SERIAL_BASE_FILE, path))
+	if (saved_path(SAVED_IN_STATE_OR_IDENTITY, SERIAL_BASE_FILE, path) == 0)
 		serial_base_save(*sync->config, path);
 }
 

@@ -90,7 +90,7 @@ void gtm_steer(struct gtm_control *control)
 	if (r == PLANNER_CHANGED) {
 		control->is_steering_sound = false;
 		update_decision_metrics(control);
-		gtm_state_save_holds(control);
+		steering_files_save_holds();
 		if (memcmp(&drains, &planner_decision(control->planner)->drains, sizeof(drains)) !=
 		    0)
 			gtm_probes_schedule(control);
@@ -106,7 +106,7 @@ void gtm_steer(struct gtm_control *control)
 	if (control->daemon.cluster)
 		publish_geofences(control);
 	update_latency_metrics(control);
-	gtm_state_save_due(control);
+	steering_files_update();
 }
 
 /* Logs each steering warning once, when two checks in a row have found it. A mismatch that lasts
@@ -181,7 +181,7 @@ static void start_steering(struct gtm_control *control)
 	control->steer_task = (struct loop_task){ .fn = on_steer_timer, .arg = control };
 	loop_timer_init(&control->steer_timer, control->loop, on_steer_timer, control);
 	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
-	gtm_state_load(control);
+	steering_files_open(control->loop, &control->config, &control->planner);
 }
 
 int gtm_replace_planner(struct gtm_control *control)

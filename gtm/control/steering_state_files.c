@@ -1,197 +1,134 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steering_state_files: saves and restores the steering state: overrides, failed regions, admission
- * shares and latency. An override is on disk before the operator gets a response, and a failed
- * region before DNS shows it. The rest is written periodically on another thread, and at shutdown.
+ * steering_state_files: an override is on disk before the operator gets a response, and a failed
+ * region before DNS shows it. The planner's parts include the time at which they were encoded, so
+ * their changes are detected here.
  */
-#include "core/base/hash.h"
-#include "core/state/state_file.h"
-#include "gtm/control/control_priv.h"
-#include "gtm/policy/probe_hold.h"
+#include "gtm/control/steering_state_files.h"
 
-#define HOLDS_FILE "steering.down"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/state/saved_state.h"
+#include "gtm/policy/probe_hold.h"
+#include "gtm/steer/steer_clock.h"
 
 enum { WRITE_MS = 5 * 60 * 1000, ADMISSION_MS = 5000, HOLDS_MAX_BYTES = 16 * 1024 * 1024 };
 
-struct steering_write {
-	struct state_write write;
-	struct buf bytes;
+static struct {
+	struct loop *loop;
+	struct gtm_config *const *config;
+	struct planner *const *planner;
+	uint64_t overrides_revision, admission_hash; /* last saved */
+	mono_t admission_at;                         /* the next comparison */
+	bool has_holds_file;
+} steering;
+
+static bool encode_steering_part(void *part, struct buf *out)
+{
+	if (!(*steering.config)->steering.conf.n_names)
+		return false;
+	out->failed |= planner_save(*steering.planner, (enum saved_part)(uintptr_t)part,
+				    steer_clock_read(steering.loop), out) < 0;
+	return true;
+}
+
+static int decode_steering_part(void *part, struct span bytes)
+{
+	(void)part;
+	if (!(*steering.config)->steering.conf.n_names)
+		return 0;
+	return planner_load(*steering.planner, bytes, steer_clock_read(steering.loop))
+		       ? 0
+		       : err_new(-EBADMSG);
+}
+
+/* clang-format off */
+#define STEERING_PART \
+	.file = &state_plain, .max_bytes = SAVED_MAX_BYTES, .period_ms = WRITE_MS, \
+	.encode = encode_steering_part, .decode = decode_steering_part, \
+	.unread = { LOG_LEVEL_WARN, "steer.unread", "cannot read the steering state; it is fetched from other members" }, \
+	.unsaved = { LOG_LEVEL_WARN, "steer.unsaved", "cannot save the steering state; after a restart, it is fetched from other members" }
+/* clang-format on */
+
+static struct saved_state part_files[N_SAVED_PARTS] = {
+	[SAVED_OVERRIDES] = { .name = "steering.orders", .merges = true, STEERING_PART },
+	[SAVED_ADMISSION] = { .name = "steering.gates", STEERING_PART },
+	[SAVED_LATENCY] = { .name = "steering.latency", STEERING_PART },
 };
 
-bool gtm_state_path(const struct daemon *daemon, const char *name, char *ret_path)
+static bool encode_probe_holds(void *arg, struct buf *out)
 {
-	const char *dir = daemon->conf.state_dir;
-
-	if (!dir && daemon->conf.cluster)
-		dir = daemon->conf.cluster->identity;
-	return dir && !daemon->has_successor && small_file_path(dir, name, ret_path) == 0;
+	(void)arg;
+	probe_hold_save(*steering.planner, out);
+	steering.has_holds_file |= out->len > 0;
+	return steering.has_holds_file;
 }
 
-/* False if there is no state directory or no steered name. */
-static bool steering_state_path(const struct gtm_control *control, enum saved_part part,
-				char *ret_path)
+static int decode_probe_holds(void *arg, struct span bytes)
 {
-	static const char *const names[N_SAVED_PARTS] = { "steering.orders", "steering.gates",
-							  "steering.latency" };
-
-	return control->config->steering.conf.n_names &&
-	       gtm_state_path(&control->daemon, names[part], ret_path);
+	(void)arg;
+	probe_hold_load(*steering.planner, bytes, loop_now(steering.loop));
+	return 0;
 }
 
-static uint64_t hash_probe_holds(const struct buf *holds)
+static struct saved_state holds_file = {
+	.name = "steering.down",
+	.file = &state_plain_cache,
+	.max_bytes = HOLDS_MAX_BYTES,
+	.encode = encode_probe_holds,
+	.decode = decode_probe_holds,
+	.unread = { LOG_LEVEL_WARN, "steer.unread",
+		    "cannot read the steering state; it is rebuilt from probe results" },
+	.unsaved = { LOG_LEVEL_WARN, "steer.unsaved",
+		     "cannot save the steering state; after a restart, regions are up until their "
+		     "probes fail again" },
+};
+
+void steering_files_open(struct loop *loop, struct gtm_config *const *config,
+			 struct planner *const *planner)
 {
-	return holds->len ? hash_keyed(buf_span(holds)) : 0;
+	MUST(!planner_decision(*planner));
+	steering.loop = loop;
+	steering.config = config;
+	steering.planner = planner;
+	for (uintptr_t part = 0; part < N_SAVED_PARTS; part++)
+		(void)saved_state_open(&part_files[part], (void *)part);
+	steering.has_holds_file = saved_state_open(&holds_file, NULL) == 0;
+	steering.overrides_revision = planner_overrides(*planner)->revision;
+	steering.admission_at = mono_add_ms(loop_now(loop), ADMISSION_MS);
 }
 
-static void load_probe_holds(struct gtm_control *control)
+void steering_files_close(void)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf file;
-
-	buf_init(&file, HOLDS_MAX_BYTES);
-	int r = gtm_state_path(&control->daemon, HOLDS_FILE, path)
-			? state_file_load(&state_plain_cache, path, &file)
-			: -ENOENT;
-	if (r == 0)
-		probe_hold_load(control->planner, buf_span(&file), loop_now(control->loop));
-	if (r < 0 && r != -ENOENT)
-		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
-			 kv_str("then", "the state is rebuilt from probe results"));
-	control->holds_saved = hash_probe_holds(&file);
+	for (size_t part = 0; part < N_SAVED_PARTS; part++)
+		saved_state_close(&part_files[part]);
+	saved_state_close(&holds_file);
 }
 
-void gtm_state_save_holds(struct gtm_control *control)
+void steering_files_save_holds(void)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf file;
+	if (!saved_state_is_unsaved(&holds_file)) /* steering does not wait again for a bad disk */
+		(void)saved_state_commit(&holds_file);
+}
 
-	buf_init(&file, HOLDS_MAX_BYTES);
-	probe_hold_save(control->planner, &file);
-	if (hash_probe_holds(&file) == control->holds_saved ||
-	    control->daemon.phase == DAEMON_STARTING ||
-	    !gtm_state_path(&control->daemon, HOLDS_FILE, path))
+void steering_files_update(void)
+{
+	uint64_t revision = planner_overrides(*steering.planner)->revision;
+
+	if (revision != steering.overrides_revision)
+		(void)saved_state_commit(&part_files[SAVED_OVERRIDES]);
+	steering.overrides_revision = revision;
+	if (mono_before(loop_now(steering.loop), steering.admission_at))
 		return;
-	control->holds_saved = hash_probe_holds(&file);
-	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));
-	if (r < 0)
-		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
-			 kv_str("then",
-				"after a restart, regions are up until their probes fail again"));
+	uint64_t hash = hash_fixed(planner_record(*steering.planner, RECORD_ADMISSION), 0);
+	if (hash != steering.admission_hash)
+		saved_state_changed(&part_files[SAVED_ADMISSION]);
+	steering.admission_hash = hash;
+	steering.admission_at = mono_add_ms(loop_now(steering.loop), ADMISSION_MS);
+	saved_state_changed(&holds_file); /* a start or a reload may have ended some */
 }
 
-static void load_steering_part(struct gtm_control *control, enum saved_part part)
+bool steering_files_lack_overrides(void)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf file;
-
-	buf_init(&file, SAVED_MAX_BYTES);
-	int r = steering_state_path(control, part, path)
-			? state_file_load(&state_plain, path, &file)
-			: -ENOENT;
-	if (r == 0 && !planner_load(control->planner, buf_span(&file), gtm_now(control)))
-		r = -EBADMSG;
-	if (r < 0 && r != -ENOENT)
-		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
-			 kv_str("then", "the state is fetched from other members"));
-}
-
-void gtm_state_merge_overrides(struct gtm_control *control)
-{
-	load_steering_part(control, SAVED_OVERRIDES);
-}
-
-void gtm_state_load(struct gtm_control *control)
-{
-	for (enum saved_part part = 0; part < N_SAVED_PARTS; part++)
-		load_steering_part(control, part);
-	load_probe_holds(control);
-	control->overrides_saved = planner_overrides(control->planner)->revision;
-	control->admission_at = mono_add_ms(loop_now(control->loop), ADMISSION_MS);
-	control->save_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
-}
-
-static void steering_write_run(struct state_write *write)
-{
-	const struct steering_write *entry = CONTAINER_OF(write, struct steering_write, write);
-	int r = entry->bytes.failed
-			? -ENOMEM
-			: state_file_save(&state_plain, write->path, buf_span(&entry->bytes));
-
-	if (r < 0)
-		LOG_WARN(
-			"steer.unsaved", kv_str("file", write->path), kv_err(r),
-			kv_str("then", "after a restart, the state is fetched from other members"));
-}
-
-static void steering_write_free(struct state_write *write)
-{
-	struct steering_write *entry = CONTAINER_OF(write, struct steering_write, write);
-
-	buf_fini(&entry->bytes);
-	free(entry);
-}
-
-static void save_steering_part(struct gtm_control *control, enum saved_part part)
-{
-	struct steering_write *entry = calloc(1, sizeof(*entry));
-
-	if (!entry || !steering_state_path(control, part, entry->write.path)) {
-		free(entry);
-		return;
-	}
-	entry->write.run = steering_write_run;
-	entry->write.free = steering_write_free;
-	buf_init(&entry->bytes, SAVED_MAX_BYTES);
-	if (planner_save(control->planner, part, gtm_now(control), &entry->bytes) < 0)
-		entry->bytes.failed = true;
-	state_file_submit(&entry->write);
-}
-
-/* Saves changes within 5 s, because a successor reads the file before this process knows of it. */
-static void save_admission_if_due(struct gtm_control *control, bool is_due)
-{
-	if (!is_due && mono_before(loop_now(control->loop), control->admission_at))
-		return;
-	uint64_t hash = hash_fixed(planner_record(control->planner, RECORD_ADMISSION), 0);
-
-	if (is_due || hash != control->admission_saved)
-		save_steering_part(control, SAVED_ADMISSION);
-	control->admission_saved = hash;
-	gtm_state_save_holds(control); /* a start or a reload may have ended some */
-	control->admission_at = mono_add_ms(loop_now(control->loop), ADMISSION_MS);
-}
-
-void gtm_state_save_due(struct gtm_control *control)
-{
-	uint64_t revision = planner_overrides(control->planner)->revision;
-	bool is_due = !mono_before(loop_now(control->loop), control->save_at);
-
-	if (control->daemon.phase == DAEMON_STARTING) /* a predecessor may still own the files */
-		return;
-	if (is_due || revision != control->overrides_saved)
-		save_steering_part(control, SAVED_OVERRIDES);
-	if (revision != control->overrides_saved)
-		state_files_flush();
-	control->overrides_saved = revision;
-	save_admission_if_due(control, is_due);
-	if (!is_due)
-		return;
-	control->save_at = mono_add_ms(loop_now(control->loop), WRITE_MS);
-	save_steering_part(control, SAVED_LATENCY);
-}
-
-bool gtm_overrides_are_unsaved(const struct gtm_control *control)
-{
-	char path[SMALL_FILE_PATH_MAX];
-
-	return steering_state_path(control, SAVED_OVERRIDES, path) && state_file_is_unsaved(path);
-}
-
-/* A process without a view saves nothing: it may have failed to start beside one that is running.
- */
-void gtm_state_save_all(struct gtm_control *control)
-{
-	for (enum saved_part part = 0; control->daemon.view && part < N_SAVED_PARTS; part++)
-		save_steering_part(control, part);
-	state_files_flush();
+	return saved_state_is_unsaved(&part_files[SAVED_OVERRIDES]);
 }

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steering_state_files: where the GTM's state files are. Control thread.
+ * steering_state_files: saves and restores the steering state: overrides, failed regions, admission
+ * shares and latency. Errors are logged. Control thread.
  */
 #pragma once
 
-#include "daemon/lifecycle/startup_shutdown.h"
+#include "gtm/conf/compiled.h"
+#include "gtm/policy/planner.h"
 
-/* Writes a state file's path into SMALL_FILE_PATH_MAX bytes. False if there is no directory for it,
- * or a successor owns the files. */
-bool gtm_state_path(const struct daemon *daemon, const char *name, char *ret_path);
+/* Loads the files, before the planner's first step. The pointers are to the program's variables. */
+void steering_files_open(struct loop *loop, struct gtm_config *const *config,
+			 struct planner *const *planner);
+void steering_files_close(void);
+void steering_files_save_holds(void);     /* before DNS shows a new decision */
+void steering_files_update(void);         /* after each step */
+bool steering_files_lack_overrides(void); /* their last save is running, or has failed */

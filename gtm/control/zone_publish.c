@@ -14,7 +14,7 @@ int gtm_publish_table(struct gtm_control *control)
 
 	replica_gap_mark_zones(control->replicas, control->config,
 			       control->data ? control->data->zones : NULL,
-			       control->is_new_revision || control->daemon.predecessor);
+			       control->is_new_revision);
 	int r = gtm_worker_config_new(control->config, planner_decision(control->planner),
 				      control->data, &data);
 
@@ -176,7 +176,7 @@ int gtm_zones_open(struct gtm_control *control)
 	if (r == 0)
 		r = ds_check_new(control->loop, &control->ds_check);
 	if (r == 0)
-		r = delegation_watch_new(&control->daemon, &control->data, control->resigner,
+		r = delegation_watch_new(control->loop, &control->data, control->resigner,
 					 &control->delegations);
 	if (r == 0)
 		r = replica_set_new(&replicas, &control->replicas);
