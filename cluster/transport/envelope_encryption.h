@@ -93,7 +93,6 @@ struct cluster_session {
 
 	/* Set by the handshake. */
 	bool is_initiator;
-	bool signs_transcript; /* false if the peer runs 0.2.0 or older */
 	uint8_t transcript[CRYPTO_HASH_BYTES];
 	uint8_t confirmation[SESSION_CONFIRMATION_BYTES]; /* see handshake_confirmation() */
 };

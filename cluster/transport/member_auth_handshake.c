@@ -8,6 +8,7 @@
 #include "cluster/identity/pb_decode.h"
 #include "core/base/error.h"
 #include "core/base/must.h"
+#include "core/base/release.h"
 #include "proto/cluster.pb-c.h"
 
 enum {
@@ -16,10 +17,13 @@ enum {
 	PAYLOAD_MAX_BYTES = PLAIN_BYTES - 2,
 	TO_SIGN_MAX_BYTES = 32 + KEYRING_TAG_BYTES + MEMBER_ID_BYTES + ENVELOPE_SESSION_BYTES +
 			    CRYPTO_KEY_BYTES + CRYPTO_HASH_BYTES,
-	/* Set in the ephemeral key's last byte, where X25519 ignores it (RFC 7748 5). Every release
-	 * signs that byte. A new field would be unsigned, so a replay could omit it. */
+	/* Set in the ephemeral key's last byte, where X25519 ignores it (RFC 7748 5). Release 0.4.0
+	 * signs the transcript only for a peer that sets it. */
 	SIGNS_TRANSCRIPT_BIT = 0x80,
+	/* A greeting names this release and the previous one, which announces itself as 1. */
+	GREETING_VERSION_MIN = 1,
 };
+_Static_assert(RELEASE_PREVIOUS == RELEASE(0, 4), "replace GREETING_VERSION_MIN with it");
 
 /* No protobuf message starts with a zero byte. */
 static const uint8_t signature_prefix[] = { 0, 's', 'i', 'g' };
@@ -105,7 +109,8 @@ static int build_handshake_packet(const struct handshake_self *self,
 	greeting.certificate = pb_borrow(identity_certificate(self->identity));
 	greeting.ephemeral = pb_borrow(span_of(ephemeral, CRYPTO_KEY_BYTES));
 	greeting.signature = pb_borrow(span_of(signature, sizeof(signature)));
-	greeting.version_min = greeting.version_max = ENVELOPE_VERSION;
+	greeting.version_min = GREETING_VERSION_MIN;
+	greeting.version_max = RELEASE_CURRENT;
 	len = pb_pack(&greeting.base, plain + 2, PAYLOAD_MAX_BYTES);
 	MUST(len > 0); /* a certificate is at most CERTIFICATE_MAX_BYTES */
 	plain[0] = (uint8_t)(len >> 8);
@@ -140,10 +145,12 @@ static int verify_handshake_peer(const struct handshake_self *self,
 	struct verify_key *key = NULL;
 	size_t len = 0;
 
-	if (greeting->version_min > ENVELOPE_VERSION || greeting->version_max < ENVELOPE_VERSION)
+	if (greeting->version_min > RELEASE_CURRENT || greeting->version_max < GREETING_VERSION_MIN)
 		return HANDSHAKE_OTHER_VERSION;
 	if (greeting->ephemeral.len != CRYPTO_KEY_BYTES || bytes.len > CERTIFICATE_MAX_BYTES)
 		return HANDSHAKE_MALFORMED;
+	if (!(greeting->ephemeral.data[CRYPTO_KEY_BYTES - 1] & SIGNS_TRANSCRIPT_BIT))
+		return HANDSHAKE_OTHER_VERSION;
 	int r = certificate_check(self->identity->ca, bytes, in->wall_s, &peer->certificate);
 	certificate_warn_of_dates(r, &peer->certificate, in->wall_s);
 	if (r != CERTIFICATE_OK)
@@ -222,9 +229,8 @@ static int agree_session_keys(const struct handshake_self *self, const struct ke
 	     input->welcome.len == HANDSHAKE_BYTES);
 	memcpy(both, input->hello.at, HANDSHAKE_BYTES);
 	memcpy(both + HANDSHAKE_BYTES, input->welcome.at, HANDSHAKE_BYTES);
-	session->signs_transcript = input->public_key[CRYPTO_KEY_BYTES - 1] & SIGNS_TRANSCRIPT_BIT;
 	int r = crypto_sha256(span_of(both, sizeof(both)), session->transcript);
-	if (r == 0 && session->is_initiator && session->signs_transcript)
+	if (r == 0 && session->is_initiator)
 		r = sign_transcript(self, session);
 	if (r == 0)
 		r = x25519_derive(input->private_key, input->public_key, keys);
@@ -429,8 +435,7 @@ int handshake_finish(const struct handshake_self *self, const struct handshake *
 struct span handshake_confirmation(const struct cluster_session *session)
 {
 	MUST(session->is_initiator);
-	return span_of(session->confirmation,
-		       session->signs_transcript ? sizeof(session->confirmation) : 0);
+	return span_of(session->confirmation, sizeof(session->confirmation));
 }
 
 bool handshake_is_signature(struct span plain)
@@ -446,8 +451,6 @@ bool handshake_confirms(const struct handshake_self *self, const struct cluster_
 
 	if (!key_pins_allow(&self->pins, peer)) /* the ID may have become known since the HELLO */
 		return false;
-	if (!session->signs_transcript)
-		return true;
 	if (!handshake_is_signature(plain) || verify_key_new(peer->public_key, &key) < 0)
 		return false;
 	bool genuine = crypto_verify(key, transcript_signing_input(session, to_sign),

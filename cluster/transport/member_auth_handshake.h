@@ -7,9 +7,9 @@
  *     both                keys from X25519, the group secret and the transcript (both packets)
  *     initiator  DATA     the confirmation: a signature over the transcript
  *
- * A HELLO may be a replay, so the responder trusts the session only after the confirmation. From
- * 0.2.0 and older, any packet that decrypts confirms. A HELLO is as long as a WELCOME, so a spoofed
- * source address gives no amplification. One thread at a time.
+ * A HELLO may be a replay, so the responder trusts the session only after the confirmation. A HELLO
+ * is as long as a WELCOME, so a spoofed source address gives no amplification. One thread at a
+ * time.
  */
 #pragma once
 
@@ -59,7 +59,7 @@ enum handshake_outcome {
 	HANDSHAKE_SELF = 6,          /* this member's identity: its own address, or a clone */
 	HANDSHAKE_OTHER_SESSION = 7, /* a WELCOME that answers another HELLO */
 	HANDSHAKE_EVICTED = 8,
-	HANDSHAKE_OTHER_VERSION = 9, /* no protocol version in common */
+	HANDSHAKE_OTHER_VERSION = 9, /* the peer's release is too old or too new */
 };
 /* The authenticated peer of a session. */
 struct verified_member {
@@ -94,7 +94,7 @@ void handshake_write_hint(const struct handshake_self *self, const struct envelo
 int handshake_finish(const struct handshake_self *self, const struct handshake *handshake,
 		     struct span welcome, int64_t wall_s, struct cluster_session *ret_session,
 		     struct verified_member *ret_peer);
-/* The content of the initiator's first DATA packet. Empty for an older responder. */
+/* The content of the initiator's first DATA packet. */
 struct span handshake_confirmation(const struct cluster_session *session);
 /* Whether decrypted DATA is a transcript signature, valid or not, and so not a message. */
 bool handshake_is_signature(struct span plain);

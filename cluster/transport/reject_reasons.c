@@ -55,7 +55,7 @@ enum reject reject_of_handshake(int outcome)
 	case HANDSHAKE_EVICTED:
 		return REJECT_EVICTED;
 	case HANDSHAKE_OTHER_VERSION:
-		return REJECT_OTHER_VERSION;
+		return REJECT_OTHER_RELEASE;
 	case HANDSHAKE_OK:
 	case HANDSHAKE_MALFORMED:
 		break;
@@ -69,7 +69,7 @@ int reject_hint(enum reject reject)
 		return ENVELOPE_HINT_GROUP;
 	if (reject == REJECT_NO_SECRET)
 		return ENVELOPE_HINT_SECRET;
-	if (reject == REJECT_OTHER_VERSION)
+	if (reject == REJECT_OTHER_RELEASE)
 		return ENVELOPE_HINT_VERSION;
 	if (reject == REJECT_CERTIFICATE || reject == REJECT_EVICTED)
 		return ENVELOPE_HINT_CERTIFICATE;

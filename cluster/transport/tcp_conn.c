@@ -387,14 +387,11 @@ static void on_tcp_plaintext(struct tcp_conn *conn, struct span plain)
 	const struct span prefix = span_of(renewal_prefix, sizeof(renewal_prefix));
 
 	if (conn->state == TCP_AWAIT_DATA) {
-		if (!handshake_confirms(conn->tcp->self, &conn->session, &conn->certificate,
-					plain)) {
+		if (handshake_confirms(conn->tcp->self, &conn->session, &conn->certificate, plain))
+			tcp_conn_established(conn, conn->peer);
+		else
 			tcp_conn_reject(conn, REJECT_FORGED);
-			return;
-		}
-		tcp_conn_established(conn, conn->peer);
-		if (conn->session.signs_transcript)
-			return;
+		return;
 	}
 	if (span_starts(plain, prefix))
 		on_tcp_renewal(conn, span_from(plain, prefix.len));

@@ -269,13 +269,6 @@ static void tcp_conn_rekey(struct tcp_conn *conn)
 	(void)tcp_conn_connect(conn->tcp, &conn->id, &conn->addr, &newer);
 }
 
-/* Only the initiator can open a replacement, and 0.2.0 and older never do. */
-static bool tcp_conn_is_expired(const struct tcp_conn *conn)
-{
-	return (conn->is_outgoing || conn->session.signs_transcript) &&
-	       session_is_expired(&conn->session, loop_now(conn->tcp->loop));
-}
-
 static void tcp_conn_tick(struct tcp_conn *conn)
 {
 	mono_t now = loop_now(conn->tcp->loop);
@@ -289,7 +282,7 @@ static void tcp_conn_tick(struct tcp_conn *conn)
 	if (tcp_conn_needs_rekey(conn, now))
 		tcp_conn_rekey(conn);
 	if (mono_diff_ms(now, mono_max(conn->received_at, conn->sent_at)) > TCP_CONN_IDLE_MS ||
-	    tcp_conn_is_expired(conn))
+	    session_is_expired(&conn->session, now))
 		tcp_conn_close(conn);
 	else if (conn->is_watched && mono_diff_ms(now, conn->sent_at) > KEEPALIVE_MS)
 		(void)tcp_conn_send(conn, SPAN_NONE);

@@ -661,7 +661,7 @@ static void on_pending_plaintext(struct udp_sessions *sessions, mono_t now, cons
 	struct message_queue early = STAILQ_HEAD_INITIALIZER(early);
 	struct queued_message *queued;
 
-	if (pending->session.signs_transcript && !handshake_is_signature(plain)) {
+	if (!handshake_is_signature(plain)) {
 		if (pending->n_early < MAX_EARLY_MESSAGES &&
 		    queue_udp_message(&pending->early, now, plain) == UDP_QUEUED)
 			pending->n_early++;

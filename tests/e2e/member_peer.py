@@ -96,7 +96,7 @@ class Peer:
         self.tag = hkdf(self.cluster, b"", b"meridian group tag", 4)
         self.socket: socket.socket | None = None
         self.counter = 0
-        self.signs_transcript = False  # as 0.2.0; with True, the caller sends confirmation() first
+        self.signs_transcript = True  # the promise in its HELLO
 
     # -- the envelope --------------------------------------------------------------------------------
 
@@ -139,7 +139,7 @@ class Peer:
 
     # -- a line --------------------------------------------------------------------------------------
 
-    def dial(self, address: tuple[str, int], versions: tuple[int, int] = (1, 1)) -> int:
+    def dial(self, address: tuple[str, int], versions: tuple[int, int] = (1, 1), confirms: bool = True) -> int:
         """The kind of what was answered: WELCOME, or the reason of a HINT as a negative number; 0: the end."""
         self.close()
         self.socket = socket.create_connection(address, timeout=10)
@@ -151,6 +151,8 @@ class Peer:
         if answer[0] & 15 == HINT:
             return -answer[1]
         self.agree(hello, answer)
+        if confirms:
+            self.say(self.confirmation())
         return answer[0] & 15
 
     def write(self, packet: bytes) -> None:

@@ -134,7 +134,7 @@ def test_what_makes_no_sense_ends_at_the_door(cluster):
     stranger = Peer(cluster.folder / "x", cluster.keys / "cluster.keys")
     assert stranger.dial((cluster.address["gtm-1"], cluster.ports.gossip)) == -3, "a secret is no certificate"
     traitor = Traitor(cluster, "edge")
-    assert traitor.dial(traitor.target(), versions=(2, 3)) == -4, "a version from the future is told so"
+    assert traitor.dial(traitor.target(), versions=(9000, 9001)) == -4, "a version from the future is told so"
     traitor.join()
     rejected = 'meridian_cluster_rejected_total{reason="%s"}'
     for plain in (b"\xff" * 100, field(1, 99), field(1, 5) + field(7, b"\x08\x63"), bytes(200_000)):

@@ -6,6 +6,7 @@
 #include "tests/unit/cluster/fixture.h"
 
 #include "cluster/transport/member_auth_handshake.h"
+#include "core/base/release.h"
 
 enum { NOW_S = FIXTURE_NOW_S + 1 };
 
@@ -102,7 +103,8 @@ static void rewrite_versions(const struct keyring *keyring, uint8_t *hello, uint
 	assert_int_equal(envelope_read_header(packet, &header), ENVELOPE_OK);
 	assert_int_equal(envelope_decrypt(keyring, &header, packet, plain), ENVELOPE_OK);
 	uint8_t *end = plain + 2 + (plain[0] << 8 | plain[1]);
-	assert_int_equal(end[-3], ENVELOPE_VERSION);
+	assert_int_equal(end[-3], 1);
+	assert_int_equal(end[-1], RELEASE_CURRENT);
 	end[-3] = min;
 	end[-1] = max;
 	assert_int_equal(envelope_encrypt(keyring, &header, span_of(plain, sizeof(plain)), hello),
@@ -115,10 +117,10 @@ static void versions_must_have_one_in_common(void **state)
 		uint8_t min, max;
 		int outcome;
 	} rows[] = {
-		{ ENVELOPE_VERSION, ENVELOPE_VERSION + 1, HANDSHAKE_OK },
-		{ ENVELOPE_VERSION - 1, ENVELOPE_VERSION, HANDSHAKE_OK },
-		{ ENVELOPE_VERSION + 1, ENVELOPE_VERSION + 2, HANDSHAKE_OTHER_VERSION },
-		{ ENVELOPE_VERSION - 1, ENVELOPE_VERSION - 1, HANDSHAKE_OTHER_VERSION },
+		{ 1, 1, HANDSHAKE_OK }, /* release 0.4.0 */
+		{ RELEASE_CURRENT, RELEASE_CURRENT + 1, HANDSHAKE_OK },
+		{ RELEASE_CURRENT + 1, RELEASE_CURRENT + 2, HANDSHAKE_OTHER_VERSION },
+		{ 0, 0, HANDSHAKE_OTHER_VERSION },
 	};
 	struct world *w = *state;
 	struct handshake_self a = { .keyring = &w->keyring, .identity = w->alice },

@@ -29,7 +29,7 @@ static void what_a_person_can_mend_is_hinted_at(void **state)
 	for (int i = 0; i < N_REJECTS; i++) {
 		bool hinted = i == REJECT_OTHER_GROUP || i == REJECT_NO_SECRET ||
 			      i == REJECT_CERTIFICATE || i == REJECT_EVICTED ||
-			      i == REJECT_OTHER_VERSION;
+			      i == REJECT_OTHER_RELEASE;
 
 		assert_int_equal(reject_hint((enum reject)i) != 0, hinted);
 	}
