@@ -146,20 +146,16 @@ const struct http_head *guard_stage_received(const struct exchange *x)
 	return x->guards->received ?: x->request;
 }
 
-/* A member's probe has no credentials, body or upgrade; such a request has a copied proof. An older
- * member's address proves too little, because clients may share it behind NAT or a proxy. */
+/* A member's probe has no credentials, body or upgrade; such a request has a copied proof. */
 static bool is_trusted_probe(const struct exchange *x)
 {
 	const struct http_head *request = x->request;
 
 	if (!exchange_is_probe(x) || x->is_check)
 		return x->is_check;
-	const struct probe_trust *trust =
-		CONTAINER_OF(x->ctx->probe_trust, struct probe_trust, snapshot);
 	return request->body == HTTP_BODY_NONE && !request->upgrade.len &&
 	       !http_head_find(request, HTTP_NAME_AUTHORIZATION) &&
-	       !http_head_find(request, HTTP_NAME_COOKIE) &&
-	       !prefixes_have(trust->old_probers, trust->n_old_probers, &x->peer);
+	       !http_head_find(request, HTTP_NAME_COOKIE);
 }
 
 int guard_stage_begin(struct exchange *x)

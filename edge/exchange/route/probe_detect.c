@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_detect: a rollout check has this process's token, and a member's probe has a proof. Probes
- * of releases before 0.4.0 are known only by the address of their connection.
+ * probe_detect: a rollout check has this process's token, and a member's probe has a proof.
  */
 #include "edge/exchange/route/probe_detect.h"
 
@@ -19,7 +18,7 @@ static struct http_header *find_probe_header(struct http_head *request, struct s
 	return NULL;
 }
 
-/* An edge forwards only clients' requests, and an older one leaves their headers in. */
+/* An edge forwards only clients' requests. */
 static bool is_member_probe(const struct exchange *x, const struct probe_trust *trust)
 {
 	const struct http_header *proof =
@@ -27,11 +26,9 @@ static bool is_member_probe(const struct exchange *x, const struct probe_trust *
 	const struct probe_claim claim = { x->ctx->region, x->request->host, x->request->target,
 					   loop_wall_s(x->ctx->loop) };
 
-	if (x->from_edge || x->request->method != HTTP_METHOD_GET)
+	if (!proof || x->from_edge || x->request->method != HTTP_METHOD_GET)
 		return false;
-	if (proof)
-		return probe_proof_is_valid(trust->secrets, trust->n_secrets, claim, proof->value);
-	return prefixes_have(trust->old_probers, trust->n_old_probers, &x->peer);
+	return probe_proof_is_valid(trust->secrets, trust->n_secrets, claim, proof->value);
 }
 
 void probe_detect(struct exchange *x)
@@ -48,7 +45,7 @@ void probe_detect(struct exchange *x)
 		x->is_probe = x->is_check = true;
 	} else if (trust) {
 		x->is_probe = is_member_probe(x, CONTAINER_OF(trust, struct probe_trust, snapshot));
-		if (!x->is_probe) /* an older edge would honour it */
+		if (!x->is_probe) /* an origin might honour it */
 			http_head_remove_other(x->request, SPAN_LIT(PROBE_HEADER));
 	}
 	http_head_remove_other(x->request, SPAN_LIT(PROBE_PROOF_HEADER));

@@ -14,8 +14,6 @@ struct probe_trust {
 	struct snapshot snapshot;
 	struct view_secret secrets[VIEW_MAX_SECRETS];
 	size_t n_secrets;
-	size_t n_old_probers;
-	struct prefix old_probers[]; /* the addresses of members that send no proof */
 };
 
 /* Sets `is_probe` and `is_check`. It removes a proof, and in a cluster also a client's header. */
