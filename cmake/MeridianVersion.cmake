@@ -37,9 +37,11 @@ endfunction()
 
 # Run as a script by the command above. An unchanged file keeps its modification time.
 if(DEFINED VERSION_SOURCE)
-	file(CONFIGURE OUTPUT ${VERSION_SOURCE} CONTENT "#include \"core/base/version.h\"
+	string(REGEX REPLACE "^([0-9]+)[.]([0-9]+).*" "\\1, \\2" major_minor ${VERSION})
+	file(CONFIGURE OUTPUT ${VERSION_SOURCE} CONTENT "#include \"core/base/release.h\"
+#include \"core/base/version.h\"
 const char version_commit[] = \"${MERIDIAN_COMMIT}\";
 const char version_full[] = \"${VERSION}+${MERIDIAN_COMMIT}\";
-_Static_assert(sizeof(version_full) <= 15, \"the largest node fact must fit in SUMMARY_MAX_NODE_BYTES\");
+_Static_assert(RELEASE(${major_minor}) == RELEASE_CURRENT, \"raise the numbers in core/base/release.h\");
 ")
 endif()

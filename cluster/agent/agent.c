@@ -222,10 +222,14 @@ static void drop_disallowed_facts(struct cluster *cluster, struct pb_decoder *de
 	message->n_facts = n;
 }
 
-/* Returns whether a channel has taken the message. */
+/* Returns whether a channel has taken the message, or it is from a refused member. */
 static bool offer_to_channels(struct cluster *cluster, const struct member_id *from,
 			      const struct addr *addr, struct span plain, bool is_partitioned)
 {
+	if (agent_has_refused(&cluster->agent, from)) {
+		cluster_metrics_rejected(&cluster->agent.metrics, REJECT_OTHER_RELEASE);
+		return true;
+	}
 	for (size_t i = 0; i < cluster->n_channels; i++) {
 		const struct cluster_channel *channel = cluster_channels[i];
 
@@ -448,6 +452,7 @@ static void on_agent_second(void *arg)
 	log_gossip_role(cluster);
 	update_member_gauges(cluster);
 	warn_if_alone(cluster);
+	expire_incompatible_peer(cluster);
 	check_member_cert_expiry(cluster);
 	CHANNELS_CALL(cluster, every_second);
 	if (cluster->agent.view && cluster->agent.view->is_isolated != agent_is_isolated(cluster))
@@ -491,8 +496,6 @@ static struct swim_self agent_swim_self(const struct cluster *cluster)
 		.addr = cluster->addr,
 		.certificate = identity_certificate(cluster->agent.identity),
 		.incarnation = cluster->agent.identity->incarnation,
-		.accepted_from_protocol =
-			cluster->agent.identity->certificate.has_issuer ? SWIM_PROTOCOL_ISSUERS : 0,
 	};
 }
 

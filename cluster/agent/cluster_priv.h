@@ -79,7 +79,6 @@ struct cluster {
 	struct view_cache *view_cache; /* owned; NULL before the first view */
 	uint64_t view_number;
 	bool view_due;
-	bool has_warned_of_old_members;
 
 	mono_t started_at, refused_log_at, alone_log_at, expiry_log_at;
 	int64_t isolated_in_ms; /* running time left until silence counts as isolation */
@@ -87,6 +86,8 @@ struct cluster {
 		mono_t until; /* the count restarts then */
 		unsigned n;
 	} rejections[N_REJECTS];
+	struct addr incompatible_peer; /* as in the view */
+	mono_t incompatible_until;
 	bool had_session;  /* a session with any member was established */
 	bool is_only_seed; /* `join` names only this member */
 	struct cluster_partition partition;
@@ -125,6 +126,8 @@ bool agent_is_isolated(const struct cluster *cluster);
 /* An unknown or NULL member counts as being on the far side of the partition. */
 bool agent_is_partitioned_from(const struct cluster *cluster, const struct member_id *id);
 
+/* Whether the last view has the member as too old. */
+bool agent_has_refused(const struct agent *agent, const struct member_id *id);
 void publish_view(struct cluster *cluster);
 void on_view_timer(void *arg);
 
@@ -139,6 +142,8 @@ void on_agent_iteration_end(void *arg);
 void log_identity_clash(struct cluster *cluster);
 void on_gossip_rejected(void *arg, const struct addr *from, enum reject reason);
 void on_handshake_refused(void *arg, const struct addr *by, enum envelope_hint reason);
+void log_old_member(const struct view_member *member);
+void expire_incompatible_peer(struct cluster *cluster);
 void warn_if_alone(struct cluster *cluster);
 
 /* cert_expiry_swap.c */

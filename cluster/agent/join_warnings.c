@@ -4,6 +4,7 @@
  * rejected traffic, a refused handshake, or seeds that do not answer.
  */
 #include "cluster/agent/cluster_priv.h"
+#include "core/base/release.h"
 #include "core/log/log.h"
 
 enum {
@@ -12,6 +13,7 @@ enum {
 	REJECT_MANY = 100, /* routine rejections in that time that cause a log line */
 	ALONE_FIRST_MS = 10000,
 	ALONE_LOG_MS = 60000,
+	INCOMPATIBLE_MS = 60000, /* how long a failed handshake stays in the view */
 };
 
 void log_identity_clash(struct cluster *cluster)
@@ -39,12 +41,42 @@ static bool should_log_reject(struct cluster *cluster, enum reject reason)
 	return ++seen->n == (reject_is_routine(reason) ? REJECT_MANY : 1);
 }
 
+void log_old_member(const struct view_member *member)
+{
+	LOG_ERROR("cluster.member_too_old", kv_str("member", member->name),
+		  kv_str("version", member->version), kv_str("do", RELEASE_UPGRADE_PATH));
+}
+
+static void note_incompatible_peer(struct cluster *cluster, const struct addr *peer)
+{
+	if (cluster->incompatible_peer.len == 0)
+		agent_view_changed(&cluster->agent);
+	cluster->incompatible_peer = *peer;
+	cluster->incompatible_until = mono_add_ms(loop_now(cluster->thread.loop), INCOMPATIBLE_MS);
+}
+
+void expire_incompatible_peer(struct cluster *cluster)
+{
+	if (cluster->incompatible_peer.len == 0 ||
+	    mono_before(loop_now(cluster->thread.loop), cluster->incompatible_until))
+		return;
+	cluster->incompatible_peer.len = 0;
+	agent_view_changed(&cluster->agent);
+}
+
 void on_gossip_rejected(void *arg, const struct addr *from, enum reject reason)
 {
 	struct cluster *cluster = cluster_enter(arg);
 
 	cluster_metrics_rejected(&cluster->agent.metrics, reason);
-	if (should_log_reject(cluster, reason))
+	if (reason == REJECT_OTHER_RELEASE)
+		note_incompatible_peer(cluster, from);
+	if (!should_log_reject(cluster, reason))
+		return;
+	if (reason == REJECT_OTHER_RELEASE)
+		LOG_ERROR("cluster.incompatible", kv_addr("from", from),
+			  kv_str("do", RELEASE_UPGRADE_PATH));
+	else
 		LOG_WARN("cluster.rejected", kv_addr("from", from),
 			 kv_str("reason", reject_name(reason)));
 }
@@ -60,12 +92,11 @@ static const char *refusal_text(enum envelope_hint reason)
 		       "otherwise replace its keyring with cluster.keys from a working member's "
 		       "identity directory (no restart is needed)";
 	case ENVELOPE_HINT_VERSION:
-		return "the members share no protocol version: upgrade the older one, one release "
-		       "at a time";
+		return "the members are more than one release apart: " RELEASE_UPGRADE_PATH;
 	case ENVELOPE_HINT_CERTIFICATE:
 		return "this member's certificate is invalid or evicted: check both clocks, then "
 		       "admit the member again with meridianctl cluster admit, or join again with "
-		       "a new token; release 0.1.0 refuses all members that joined with a token";
+		       "a new token";
 	}
 	UNREACHABLE();
 }
@@ -75,6 +106,8 @@ void on_handshake_refused(void *arg, const struct addr *by, enum envelope_hint r
 	struct cluster *cluster = cluster_enter(arg);
 	mono_t now = loop_now(cluster->thread.loop);
 
+	if (reason == ENVELOPE_HINT_VERSION)
+		note_incompatible_peer(cluster, by);
 	if (mono_before(now, cluster->refused_log_at))
 		return;
 	cluster->refused_log_at = mono_add_ms(now, REFUSED_LOG_MS);

@@ -95,6 +95,8 @@ static json_t *member_json(const struct view_member *member)
 		return NULL;
 	if (member_is_stale(member))
 		json_object_set_new(json, "stale", json_true());
+	if (member->is_too_old)
+		json_object_set_new(json, "too_old", json_true());
 	if (member->is_cached)
 		json_object_set_new(json, "remembered", json_true());
 	if (member->gossip_role != GOSSIP_WAN_ONLY)

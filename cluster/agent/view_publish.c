@@ -6,7 +6,6 @@
 #include "cluster/agent/cluster_priv.h"
 #include "cluster/codec/fact_codec.h"
 #include "core/base/error.h"
-#include "core/log/log.h"
 
 static void keep_node_fact(struct view_member *edge, const struct view_member *before)
 {
@@ -68,31 +67,6 @@ static void keep_facts_across_upgrade(const struct agent *agent, struct view_mem
 		edge->draining = before->draining;
 }
 
-/* Logs once whenever the cluster gets both a large report and a member that cannot read it. */
-static void warn_of_old_members(struct cluster *cluster, const struct view *view,
-				const struct view_member *large)
-{
-	const struct view_member *old = NULL;
-
-	for (size_t i = 0; large && !old && i < view->n_members; i++) {
-		const struct member *member =
-			groups_member(cluster->agent.groups, &view->members[i].id);
-
-		if (member && member_is_live(member->state) &&
-		    member->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
-			old = &view->members[i];
-	}
-	if (old && !cluster->has_warned_of_old_members)
-		LOG_WARN("cluster.services_truncated",
-			 kv_str("msg",
-				"a member runs release 0.1.0, which reads only `limit` services "
-				"of an edge and cannot steer the others; upgrade that member"),
-			 kv_str("member", old->name), kv_str("edge", large->name),
-			 kv_uint("services", large->n_services),
-			 kv_uint("limit", FACT_MAX_SERVICES));
-	cluster->has_warned_of_old_members = old != NULL;
-}
-
 /* Adds the members that their issuer no longer covers to the eviction list. False: out of memory.
  */
 static bool fill_evicted_ids(const struct agent *agent, struct view *view)
@@ -126,6 +100,13 @@ static bool fill_evicted_ids(const struct agent *agent, struct view *view)
 	       view->signed_evictions.len == agent->evictions.len;
 }
 
+bool agent_has_refused(const struct agent *agent, const struct member_id *id)
+{
+	const struct view_member *member = agent->view ? view_member_by_id(agent->view, id) : NULL;
+
+	return member && member->is_too_old;
+}
+
 /* Returns NULL when out of memory. */
 static struct view *view_build(struct cluster *cluster)
 {
@@ -142,20 +123,17 @@ static struct view *view_build(struct cluster *cluster)
 		view_unref(view);
 		return NULL;
 	}
-	const struct view_member *large = NULL;
-	for (size_t i = 0; i < view->n_members; i++) {
+	view_refuse_old_members(view);
+	for (size_t i = 0; agent->view && i < view->n_members; i++) {
 		struct view_member *member = &view->members[i];
 
 		view_prefetch(view, i);
-		if (agent->view) {
-			keep_facts_across_upgrade(agent, member);
-			keep_missing_services(agent->view, view, member);
-		}
-		if (!large && member_is_known_live(member) &&
-		    member->n_services > FACT_MAX_SERVICES)
-			large = member;
+		keep_facts_across_upgrade(agent, member);
+		keep_missing_services(agent->view, view, member);
+		if (member->is_too_old && !agent_has_refused(agent, &member->id))
+			log_old_member(member);
 	}
-	warn_of_old_members(cluster, view, large);
+	view->incompatible_peer = cluster->incompatible_peer;
 	if ((agent->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(agent->groups))
 		view->is_joining = false; /* there is no other member to join */
 	view->is_isolated = agent_is_isolated(cluster);

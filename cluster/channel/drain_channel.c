@@ -29,12 +29,8 @@ static void publish_drain_fact(struct agent *agent)
 {
 	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
 	uint8_t bytes[FACT_MAX_BYTES];
-	enum staleness staleness = channel->watch.staleness;
+	size_t len = fact_pack_drain(channel->is_draining, channel->watch.staleness, bytes);
 
-	if (staleness == REPORT_WITHDRAWN && channel->is_draining)
-		staleness = REPORT_STALE;
-	size_t len = fact_pack_drain(channel->is_draining || staleness == REPORT_WITHDRAWN,
-				     staleness, bytes);
 	if (!agent->leaving)
 		agent_publish(agent, FACT_DRAIN, span_of(bytes, len));
 }
@@ -88,13 +84,11 @@ static bool heartbeat_send(struct drain_channel *channel)
 static void drain_channel_every_second(struct agent *agent)
 {
 	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
-	const struct view *view = agent->view;
 	enum staleness before = channel->watch.staleness;
 
 	if (!channel->control)
 		return;
-	stale_watch_step(&channel->watch, heartbeat_send(channel),
-			 view ? view_member_by_id(view, &view->self) : NULL);
+	stale_watch_step(&channel->watch, heartbeat_send(channel));
 	if (before < REPORT_STALE && channel->watch.staleness >= REPORT_STALE)
 		metric_add(agent->metrics.block, CLUSTER_METRIC_STALLS, 1);
 	if (channel->watch.staleness != before)

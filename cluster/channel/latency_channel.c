@@ -122,14 +122,6 @@ static void on_rtt_feed_send(void *arg, const struct member_id *to,
 		   rtt_feed_encode(message, agent->send_buf, SWIM_MAX_STREAM_BYTES));
 }
 
-static bool supports_rtt_feed(void *arg, const struct member_id *id)
-{
-	const struct agent *agent = OBJ_CAST(struct agent, arg, AGENT_KIND);
-	const struct member *member = groups_member(agent->groups, id);
-
-	return member && member->alive.protocol_max >= SWIM_PROTOCOL_FEED;
-}
-
 static bool latency_channel_receive(struct agent *agent, const struct member_id *from,
 				    const struct addr *addr, struct span plain)
 {
@@ -160,7 +152,6 @@ static int latency_channel_start(struct agent *agent, const struct cluster_start
 {
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 	struct rtt_feed_conf conf = { .bytes_per_s = agent->conf->latency_bytes_per_s,
-				      .is_supported = supports_rtt_feed,
 				      .send = on_rtt_feed_send,
 				      .on_rows = on_rtt_feed_rows,
 				      .arg = agent };

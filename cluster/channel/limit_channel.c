@@ -45,14 +45,6 @@ static void send_limit_report(const struct member_id *to, const struct addr *add
 	agent_send(agent, to, addr, SWIM_TCP, len);
 }
 
-static bool takes_limit_reports(const struct agent *agent, const struct view_member *edge)
-{
-	const struct member *member =
-		edge->is_indirect ? NULL : groups_member(agent->groups, &edge->id);
-
-	return member && member->alive.protocol_max >= SWIM_PROTOCOL_LIMITS;
-}
-
 static bool limit_channel_read_view(const struct agent *agent, struct limit_relay *relay)
 {
 	const struct view *view = agent->view;
@@ -67,7 +59,7 @@ static bool limit_channel_read_view(const struct agent *agent, struct limit_rela
 		if (!(member->roles & ROLE_EDGE) || !member_is_known_live(member))
 			continue;
 		cluster.n_edges++;
-		if (!takes_limit_reports(agent, member))
+		if (member->is_indirect)
 			continue;
 		peers[cluster.n_peers++] = member;
 		if (member_id_equal(&member->id, &view->self))

@@ -21,7 +21,7 @@ static void log_evictions_full(void)
 				"evict from one copy"));
 }
 
-/* The fact that has all of this member's lists. */
+/* Release 0.4.0 looks for the confirmation of long lists under a key of their own. */
 static uint32_t evictions_fact_key(const struct agent *agent)
 {
 	return agent->evictions.len > EVICTIONS_SHORT_BYTES ? FACT_LONG_EVICTIONS : FACT_EVICTIONS;
@@ -31,10 +31,8 @@ void publish_evictions(struct agent *agent)
 {
 	if (agent->evictions.len > EVICTIONS_GOSSIP_BYTES)
 		log_evictions_full();
-	else if (evictions_fact_key(agent) == FACT_LONG_EVICTIONS)
-		agent_publish(agent, FACT_LONG_EVICTIONS, evictions_bytes(&agent->evictions));
-	if (agent->evictions.len > 0)
-		agent_publish(agent, FACT_EVICTIONS, evictions_short_bytes(&agent->evictions));
+	else if (agent->evictions.len > 0)
+		agent_publish(agent, evictions_fact_key(agent), evictions_bytes(&agent->evictions));
 }
 
 void fill_eviction_confirmations(const struct agent *agent, struct view *view)
@@ -77,14 +75,6 @@ static void disconnect_evicted(struct agent *agent, const struct member_id *id)
 		 kv_str("id", id_text));
 }
 
-static void save_evictions(const struct agent *agent)
-{
-	if (agent->evictions.len > EVICTIONS_SHORT_BYTES)
-		save_identity_file(agent, EVICTIONS_LONG_FILE, evictions_bytes(&agent->evictions));
-	save_identity_file(agent, IDENTITY_EVICTIONS_FILE,
-			   evictions_short_bytes(&agent->evictions));
-}
-
 /* Returns the result of evictions_merge(). The caller then publishes the lists. */
 static int adopt_evictions(struct agent *agent, struct span bytes)
 {
@@ -95,7 +85,7 @@ static int adopt_evictions(struct agent *agent, struct span bytes)
 		log_evictions_full();
 	if (outcome != EVICTIONS_CHANGED)
 		return outcome;
-	save_evictions(agent);
+	save_identity_file(agent, IDENTITY_EVICTIONS_FILE, evictions_bytes(now));
 	for (size_t i = 0; i < now->n; i++) {
 		if (!evictions_has(&before, &now->ids[i]))
 			disconnect_evicted(agent, &now->ids[i]);
@@ -110,7 +100,7 @@ static int adopt_evictions(struct agent *agent, struct span bytes)
 	return outcome;
 }
 
-/* A dead or older member keeps its differing fact, so each one is verified only once. */
+/* A dead member keeps its differing fact, so each one is verified only once. */
 static bool adopt_eviction_fact(struct agent *agent, struct span fact)
 {
 	if (fact.len == 0)
@@ -141,8 +131,6 @@ int load_evictions(struct agent *agent)
 	if (r == 0)
 		r = evictions_load(&agent->evictions, agent->keyring.cluster_public,
 				   agent->conf->identity);
-	if (r == 0 && agent->evictions.len > EVICTIONS_SHORT_BYTES)
-		save_evictions(agent); /* a restore or an operator may have written one file */
 	/* Another cluster's list is ignored; the other members will supply the right one. */
 	if (r == -EINVAL)
 		LOG_WARN("cluster.evictions_unusable", kv_str("file", path));
@@ -185,17 +173,6 @@ static void on_eviction_list(struct agent *agent, const void *args, struct span 
 		push_evictions(agent, groups_swim(agent->groups, LEVEL_WAN));
 }
 
-/* Releases 0.1.0 and 0.2.0 both report this version. They keep only the list with the highest
- * number, so an outdated one could cancel their evictions. */
-static bool has_single_list_member(const struct view *view)
-{
-	for (size_t i = 0; i < view->n_members; i++) {
-		if (strcmp(view->members[i].version, "0.1.0") == 0)
-			return true;
-	}
-	return false;
-}
-
 int cluster_evict(struct cluster *cluster, const struct view *view, struct span list)
 {
 	const struct verify_key *ca = cluster_agent(cluster)->identity->ca;
@@ -203,15 +180,7 @@ int cluster_evict(struct cluster *cluster, const struct view *view, struct span 
 
 	if (!evictions_read(ca, list, 0, &evictions))
 		return err_new(-EINVAL);
-	const uint64_t number = evictions.number;
-	const size_t n = evictions.n;
 	if (evictions_merge(&evictions, ca, view->signed_evictions) == EVICTIONS_FULL)
 		return err_new(-ESTALE);
-	if (evictions.n > n && has_single_list_member(view)) {
-		LOG_ERROR("cluster.evictions_old", kv_uint("number", number),
-			  kv_uint("ours", evictions.number),
-			  kv_str("do", "evict again with this release's meridianctl"));
-		return err_new(-ESTALE);
-	}
 	return err_pass(agent_post(cluster, on_eviction_list, SPAN_NONE, list));
 }

@@ -12,10 +12,15 @@
 #include "core/base/obj.h"
 #include "proto/cluster.pb-c.h"
 
+/* The largest node fact leaves this much for the version, which then loses digits of its commit. */
+enum { SHORTEST_VERSION_BYTES = 12 };
+_Static_assert(sizeof(MERIDIAN_VERSION "+") <= SHORTEST_VERSION_BYTES, "the release stays whole");
+
 bool fact_is_urgent(uint32_t key)
 {
-	return key == FACT_DRAIN || key == FACT_EVICTIONS || key == FACT_ROLE ||
-	       fact_is_services(key) || key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
+	return key == FACT_DRAIN || key == FACT_EVICTIONS || key == FACT_LONG_EVICTIONS ||
+	       key == FACT_ROLE || fact_is_services(key) ||
+	       key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
 	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
 	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_GEOFENCES) ||
 	       key == fact_record_key(RECORD_PRIMARY) ||
@@ -128,6 +133,9 @@ size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 	/* A region summary would omit a larger fact, and with it the edge's addresses. */
 	if (meridian__node_fact__get_packed_size(&fact) > SUMMARY_MAX_NODE_BYTES)
 		fact.has_probe_offer = false;
+	while (meridian__node_fact__get_packed_size(&fact) > SUMMARY_MAX_NODE_BYTES &&
+	       fact.version.len > SHORTEST_VERSION_BYTES)
+		fact.version.len--;
 	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
 }
 
@@ -289,23 +297,6 @@ struct packed_errors {
 	Meridian__ErrorCounts *pointers[ERROR_MAX_SERVICES];
 };
 
-/* GTMs before 0.4.0 excuse one network and one path. They get the networks that are set apart, and
- * the kind with the most failures. */
-static void encode_excuses(const struct error_counts *counts, Meridian__ErrorCounts *row)
-{
-	row->network_requests = counts->suspects.requests + counts->ignored.requests;
-	row->network_failures = counts->suspects.failures + counts->ignored.failures;
-	for (size_t i = 0; i < ERROR_MAX_KINDS; i++) {
-		if (counts->groups[i].count.failures <= row->path_failures)
-			continue;
-		row->path = counts->groups[i].key;
-		row->path_requests = counts->groups[i].count.requests;
-		row->path_failures = counts->groups[i].count.failures;
-	}
-	row->other_requests = row->requests - row->network_requests - row->path_requests;
-	row->other_failures = row->failures - row->network_failures - row->path_failures;
-}
-
 static void encode_error_counts(const struct error_counts *counts, struct packed_row *packed)
 {
 	Meridian__ErrorCounts *row = &packed->message;
@@ -315,7 +306,8 @@ static void encode_error_counts(const struct error_counts *counts, struct packed
 	row->load_rps = counts->load_rps;
 	row->requests = counts->all.requests;
 	row->failures = counts->all.failures;
-	encode_excuses(counts, row);
+	row->network_requests = counts->suspects.requests + counts->ignored.requests;
+	row->network_failures = counts->suspects.failures + counts->ignored.failures;
 	row->networks = counts->networks;
 	row->failed_networks = counts->failed_networks;
 	row->has_edge = counts->edge != 0;
@@ -473,8 +465,8 @@ bool fact_unpack_drain(struct pb_decoder *decoder, struct span bytes, bool *ret_
 
 	if (!fact)
 		return false;
-	*ret_draining = fact->draining;
-	*ret_staleness = fact->staleness > REPORT_WITHDRAWN ? REPORT_STALE : fact->staleness;
+	*ret_draining = fact->draining && fact->staleness != FACT_STALE_NOT_DRAINING;
+	*ret_staleness = MIN(fact->staleness, (uint32_t)REPORT_STALE);
 	return true;
 }
 

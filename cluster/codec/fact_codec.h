@@ -29,6 +29,8 @@ enum {
 	FACT_LOAD_SERVICES = 64, /* fits in a datagram */
 	FACT_NAME_MAX = 128,
 	FACT_VERSION_MAX = 64,
+	/* A staleness with which release 0.4.0 sets `draining`, although it is not drained. */
+	FACT_STALE_NOT_DRAINING = 3,
 };
 
 /* The number is the fact's key on the wire. */
@@ -43,7 +45,7 @@ enum fact_key {
 	FACT_SERVICES = 16,        /* plus the page index */
 	FACT_SUMMARY = 32,         /* plus the page index */
 	FACT_MORE_RECORDS = 64,    /* those from RECORD_CONFIG on */
-	FACT_LONG_EVICTIONS = 127, /* all the lists, if FACT_EVICTIONS holds only the first */
+	FACT_LONG_EVICTIONS = 127, /* replaces FACT_EVICTIONS above EVICTIONS_SHORT_BYTES */
 };
 static inline uint32_t fact_record_key(enum record_kind kind)
 {
@@ -67,7 +69,7 @@ static inline bool fact_is_summary(uint32_t key)
 static inline bool fact_is_regional(uint32_t key)
 {
 	return key == fact_record_key(RECORD_RESCUE_ROUTES) ||
-	       key == fact_record_key(RECORD_SHIELDS) || key == fact_record_key(RECORD_OLD_PROBERS);
+	       key == fact_record_key(RECORD_SHIELDS) || key == fact_record_key(RECORD_UNUSED);
 }
 /* True for the facts that steer clients: health, drains and evictions, but not load. */
 bool fact_is_urgent(uint32_t key);

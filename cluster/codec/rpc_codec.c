@@ -42,11 +42,6 @@ static void encode_rpc_signature(const struct rpc_message *message, Meridian__Ca
 	to->signature_input = pb_borrow(span_str(message->signature.input));
 	to->signature = pb_borrow(span_str(message->signature.signature));
 	to->recipient = pb_borrow(span_str(message->signature.recipient));
-	to->has_change_onward = message->method != ADMIN_GET && to->onward.len > 0;
-	if (to->has_change_onward) {
-		to->change_onward = to->onward;
-		to->onward.len = 0;
-	}
 }
 
 int rpc_encode(const struct rpc_message *message, struct buf *payload)

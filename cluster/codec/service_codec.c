@@ -123,7 +123,7 @@ void service_pages_fini(struct service_pages *pages)
 
 /* ---- unpacking ---- */
 
-/* 0: the report has one page, or comes from release 0.1.0. */
+/* 0: the report has one page, or is from a member cache of release 0.1.0. */
 static uint64_t page_layout(const struct facts *facts, uint32_t page)
 {
 	struct span bytes = facts_bytes(facts, FACT_SERVICES + page);

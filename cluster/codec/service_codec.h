@@ -2,10 +2,10 @@
  *
  * service_codec: an edge's service health report, encoded as up to FACT_MAX_PAGES facts.
  *
- * The first FACT_MAX_SERVICES services are plain rows, which every release reads. The others
- * are compressed into a field of the same pages that release 0.1.0 ignores, so a large report
- * needs no further fact keys. Pages arrive one by one. Each page of a multi-page report starts with
- * the same layout stamp, which changes when the list of services changes. One thread at a time.
+ * The first FACT_MAX_SERVICES services are plain rows. The others are compressed into a field of
+ * the same pages, so a large report needs no further fact keys. Pages arrive one by one. Each page
+ * of a multi-page report starts with the same layout stamp, which changes when the list of services
+ * changes. One thread at a time.
  */
 #pragma once
 

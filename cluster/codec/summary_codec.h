@@ -60,8 +60,7 @@ struct summary_fact {
 	size_t n_rows;
 	/* The key of the next page with rows, in a ring, so that a missing page shows. 0: unset. */
 	uint32_t next_key;
-	/* If set, the rows' services are in the slices of all pages. `services` then is empty, or
-	 * holds those that fit while a member of release 0.1.0 is alive. */
+	/* If set, the rows' services are in the slices of all pages. `services` then is ignored. */
 	const struct summary_slice *slice;
 };
 

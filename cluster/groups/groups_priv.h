@@ -79,8 +79,7 @@ struct groups {
 		uint32_t next_key;
 		size_t n_omitted;
 	} pages[FACT_SUMMARY_PAGES];
-	bool is_sliced;       /* the pages carry slices (region_summary_shards.c) */
-	bool has_old_readers; /* when the pages were drafted */
+	bool is_sliced; /* the pages carry slices (region_summary_shards.c) */
 
 	/* service_push.c */
 	uint32_t pages_to_push; /* one bit for each page of local services */

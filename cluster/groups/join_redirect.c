@@ -17,7 +17,6 @@ struct wan_edges {
 	const struct member *random;
 };
 
-/* Counts none while any live member's release cannot read region summaries. */
 static struct wan_edges count_wan_edges(struct groups *groups, const char *region)
 {
 	struct wan_edges edges = { 0 };
@@ -27,8 +26,6 @@ static struct wan_edges count_wan_edges(struct groups *groups, const char *regio
 	for (size_t i = 0; i < n; i++) {
 		if (!member_is_live(all[i]->state))
 			continue;
-		if (all[i]->alive.protocol_max < SWIM_PROTOCOL_GROUPS)
-			return (struct wan_edges){ 0 };
 		if (is_edge_in_region(member_certificate(groups, all[i]), region) &&
 		    rng_below(&groups->rng, ++edges.n) == 0)
 			edges.random = all[i];

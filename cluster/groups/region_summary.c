@@ -188,8 +188,7 @@ static struct view *decode_first_members(struct groups *groups, const struct mem
 	return view;
 }
 
-/* Packs as many rows as fit, dropping dead and departed edges first. Beside a slice, the rows give
- * up services before any edge is left out. False: out of memory. */
+/* Packs as many rows as fit, dropping dead and departed edges first. False: out of memory. */
 static bool pack_summary_page(struct groups *groups, struct summary_page *page,
 			      struct span *ret_bytes, size_t *ret_n_omitted)
 {
@@ -202,15 +201,11 @@ static bool pack_summary_page(struct groups *groups, struct summary_page *page,
 	n_rows = MIN(n_rows, (size_t)SUMMARY_MAX_ROWS);
 
 	/* Without a slice, one service too many makes the encoder fail. */
-	page->max_services = FACT_MAX_SERVICES + !page->slice;
-	if (page->slice && !groups->has_old_readers)
-		page->max_services = 0;
+	page->max_services = page->slice ? 0 : FACT_MAX_SERVICES + 1;
 	*ret_bytes = SPAN_NONE;
 	while ((n_rows > 0 || page->slice) &&
 	       (*ret_bytes = pack_first_rows(groups, page, n_rows)).len == 0 && n_rows > 0) {
-		if (page->slice && page->max_services > 0)
-			page->max_services /= 2;
-		else if (n_rows > page->n_listed)
+		if (n_rows > page->n_listed)
 			n_rows = page->n_listed;
 		else
 			n_rows -= 1 + n_rows / 8;
@@ -430,31 +425,12 @@ static bool drafts_init(const struct groups *groups, struct summary_draft *draft
 	return is_any_due;
 }
 
-/* True if a live member cannot read slices, and needs services in the rows. */
-static bool has_old_readers(const struct groups *groups)
-{
-	size_t n;
-	const struct member *const *all = group_members(groups, LEVEL_WAN, &n);
-
-	for (size_t i = 0; i < n; i++) {
-		if (member_is_live(all[i]->state) &&
-		    all[i]->alive.protocol_max < SWIM_PROTOCOL_LARGE_REPORTS)
-			return true;
-	}
-	return false;
-}
-
 mono_t summary_run(struct groups *groups)
 {
 	struct summary_draft drafts[FACT_SUMMARY_PAGES];
 	struct summary_changes changes = { .n = 0 };
 	bool is_sliced;
 
-	if (groups->is_sliced && groups->has_old_readers != has_old_readers(groups)) {
-		groups->has_old_readers = !groups->has_old_readers;
-		groups->pages[0].sum++; /* no longer matches, so all pages are drafted again */
-		groups->region_changed = true;
-	}
 	if (!groups->region_changed || groups->role < GOSSIP_GATEWAY)
 		return MONO_NEVER;
 	if (!groups_due(groups, groups->summary_at))
@@ -464,7 +440,6 @@ mono_t summary_run(struct groups *groups)
 	if (!drafts_init(groups, drafts))
 		return MONO_NEVER;
 
-	groups->has_old_readers = has_old_readers(groups);
 	bool done = draft_summary_pages(groups, drafts, &is_sliced);
 	for (uint32_t number = 0; number < FACT_SUMMARY_PAGES; number++) {
 		if (done && drafts[number].is_due) {

@@ -8,6 +8,7 @@
 #include "cluster/groups/view_cache.h"
 
 #include "core/base/crypto.h"
+#include "core/base/release.h"
 
 /* Subscribers usually hold the last two views, and a steering decision may hold an older one. */
 enum { N_RECENT_VIEWS = 4 };
@@ -162,6 +163,7 @@ static void decode_node_fact(struct pb_decoder *decoder, struct span bytes, stru
 	out->rescue_addr = node.rescue_addr;
 	out->can_own_keys = node.can_own_keys;
 	out->capacity_rps = node.capacity_rps;
+	out->is_too_old = release_is_too_old(node.version);
 	const char *version = view_str(view, node.version);
 	if (version)
 		out->version = version;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * eviction_list_format: a list is encoded and signed in the same way as a certificate. Further
- * lists follow in a field that older releases ignore, but store and pass on.
+ * lists follow in a field of the first.
  */
 #include "cluster/identity/eviction_list_format.h"
 
@@ -15,7 +15,7 @@
 enum {
 	LIST_OVERHEAD_BYTES = CRYPTO_SIGNATURE_BYTES + 16,
 	SHORT_BODY_BYTES = EVICTIONS_SHORT_BYTES - LIST_OVERHEAD_BYTES,
-	/* A longer list travels with a short one, for older releases. */
+	/* Release 0.4.0 adds a short list to a long one, and both must fit a fact. */
 	MAX_BODY_BYTES = EVICTIONS_GOSSIP_BYTES - EVICTIONS_SHORT_BYTES - LIST_OVERHEAD_BYTES,
 };
 
@@ -215,7 +215,7 @@ static bool merge_encoded_lists(struct list_merge *merge, const struct verify_ke
 	return is_valid;
 }
 
-/* The newest list that older releases can read comes first. */
+/* Members confirm lists by comparing bytes, so all releases must use this order. */
 static int compare_signed_lists(const void *a, const void *b)
 {
 	const struct signed_list *x = a, *y = b;
@@ -242,7 +242,6 @@ static bool encode_merged_lists(struct list_merge *merge)
 	}
 	all.body = merge->lists[0].wire.body;
 	all.signature = merge->lists[0].wire.signature;
-	result->first_len = protobuf_c_message_get_packed_size(&all.base);
 	all.more = lists + 1;
 	all.n_more = merge->n - 1;
 	result->n_lists = merge->n;
@@ -348,9 +347,5 @@ int evictions_sign(struct evictions *evictions, const struct evictions *draft,
 	body.kept = pb_borrow(retirement.kept);
 	body.issuers = pb_borrow(span_of(draft->issuers, draft->n_issuers * MEMBER_ID_BYTES));
 	body.has_retired = body.has_kept = body.has_issuers = draft->n_retired > 0;
-	int r = merge_new_list(evictions, &body, ca);
-	if (r < 0 || protobuf_c_message_get_packed_size(&body.base) <= SHORT_BODY_BYTES)
-		return err_pass(r);
-	body.has_retired = body.has_kept = body.has_issuers = false;
 	return err_pass(merge_new_list(evictions, &body, ca));
 }

@@ -10,7 +10,7 @@
 
 #include "cluster/identity/retirement.h"
 
-/* In an identity directory: all the lists, if `evictions` holds only evictions_short_bytes(). */
+/* In an identity directory, releases up to 0.4.0 stored long lists here. It is only read. */
 #define EVICTIONS_LONG_FILE "evictions.long"
 
 enum {
@@ -18,8 +18,7 @@ enum {
 	EVICTIONS_MAX_UNION = 1024,
 	EVICTIONS_MAX_MEMBERS = 2000, /* that a retired issuer stays valid for */
 	EVICTIONS_MAX_LISTS = 32,
-	/* Releases 0.1.0 and 0.2.0 read only the IDs of the first list, and only up to this size.
-	 */
+	/* Longer lists are gossiped as FACT_LONG_EVICTIONS. */
 	EVICTIONS_SHORT_BYTES = EVICTIONS_MAX * MEMBER_ID_BYTES + 128,
 	EVICTIONS_GOSSIP_BYTES = 32 * 1024,
 	EVICTIONS_MAX_BYTES = 64 * 1024,
@@ -34,19 +33,12 @@ struct evictions {
 	struct kept_mark kept[EVICTIONS_MAX_BYTES / KEPT_MARK_BYTES];
 	size_t n, n_issuers, n_retired, n_kept;
 	uint8_t bytes[EVICTIONS_MAX_BYTES]; /* the signed lists; equal for equal lists */
-	size_t len, first_len, n_lists;
+	size_t len, n_lists;
 };
 
 static inline struct span evictions_bytes(const struct evictions *evictions)
 {
 	return span_of(evictions->bytes, evictions->len);
-}
-/* What older releases can read: all the lists, or else the first. */
-static inline struct span evictions_short_bytes(const struct evictions *evictions)
-{
-	return span_of(evictions->bytes, evictions->len <= EVICTIONS_SHORT_BYTES
-						 ? evictions->len
-						 : evictions->first_len);
 }
 static inline struct span evictions_ids(const struct evictions *evictions)
 {

@@ -94,12 +94,10 @@ struct rtt_reporters {
 };
 
 /* A NULL `region` matches any region. */
-static bool is_readable_edge(const struct rtt_feed *feed, const struct view_member *member,
-			     const char *region)
+static bool is_readable_edge(const struct view_member *member, const char *region)
 {
 	return (member->roles & ROLE_EDGE) && member_is_known_live(member) &&
-	       !member->is_indirect && (!region || strcmp(member->region, region) == 0) &&
-	       feed->conf.is_supported(feed->conf.arg, &member->id);
+	       !member->is_indirect && (!region || strcmp(member->region, region) == 0);
 }
 
 static struct rtt_reporters rtt_reporters_of(const struct rtt_feed *feed, const char *region)
@@ -109,8 +107,7 @@ static struct rtt_reporters rtt_reporters_of(const struct rtt_feed *feed, const 
 	for (size_t i = 0; i < feed->view->n_members && reporters.n < MAX_REPORTERS; i++) {
 		const struct view_member *member = &feed->view->members[i];
 
-		if (member->gossip_role == GOSSIP_REPORTER &&
-		    is_readable_edge(feed, member, region))
+		if (member->gossip_role == GOSSIP_REPORTER && is_readable_edge(member, region))
 			reporters.of[reporters.n++] = member;
 	}
 	return reporters;
@@ -143,9 +140,9 @@ static bool is_rtt_source(const struct rtt_feed *feed, const struct view_member 
 		member->gossip_role == GOSSIP_LOCAL || member->gossip_role == GOSSIP_GATEWAY;
 
 	if (!feed->conf.table)
-		return member != self && !has_reporter && is_readable_edge(feed, member, NULL);
+		return member != self && !has_reporter && is_readable_edge(member, NULL);
 	return self->gossip_role == GOSSIP_REPORTER && has_reporter &&
-	       is_readable_edge(feed, member, self->region) &&
+	       is_readable_edge(member, self->region) &&
 	       rtt_reporter_for(reporters, &member->id) == self;
 }
 

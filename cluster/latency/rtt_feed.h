@@ -34,7 +34,6 @@ struct rtt_feed_conf {
 	uint64_t epoch;          /* random, for this process */
 	uint64_t bytes_per_s;    /* to all readers together, and from each source */
 	/* These must not call back into the feed. Their arguments are borrowed. */
-	bool (*is_supported)(void *arg, const struct member_id *id); /* by its protocol version */
 	void (*send)(void *arg, const struct member_id *to, const struct rtt_feed_message *message);
 	void (*on_rows)(void *arg, const struct member_id *from, const struct digest_row *rows,
 			size_t n);

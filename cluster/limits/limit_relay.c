@@ -22,7 +22,6 @@ struct limit_link {
 	struct member_id id;
 	struct addr addr;
 	bool is_child;     /* else the parent, or another root */
-	bool is_older;     /* without limits, it never replies */
 	bool awaits_reply; /* it has limits, and has reported since `sent_at` */
 	mono_t sent_at, paced_at, silent_at;
 	struct buf received; /* a child's rows since the last tick, which it must not get back */
@@ -138,7 +137,6 @@ static struct limit_link limit_link_make(struct limit_relay *relay, const struct
 	buf_init(old ? &old->received : &link.received, MAX_RECEIVED_BYTES);
 	link.addr = peer->gossip_addr;
 	link.is_child = is_child;
-	link.is_older = member_is_older(peer, "0.4.");
 	return link;
 }
 
@@ -304,8 +302,7 @@ struct limit_stats limit_relay_tick(struct limit_relay *relay, mono_t due, mono_
 		if (mono_diff_ms(now, due) <= MAX_BACKLOG_MS)
 			limit_link_send(relay, link, now);
 		buf_reset(&link->received);
-		bool may_lack_limits = link->is_older && link->silent_at.ns == 0;
-		if (mono_before(now, link->silent_at) || may_lack_limits)
+		if (mono_before(now, link->silent_at))
 			continue;
 		stats.n_silent++;
 		if (mono_before(link->silent_at, earliest)) {

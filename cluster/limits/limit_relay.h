@@ -24,7 +24,7 @@ void limit_relay_free(struct limit_relay *relay); /* NULL is fine */
 void limit_relay_set_limits(struct limit_relay *relay, struct cluster_limit *limits, size_t n);
 
 struct limit_cluster {
-	/* The live edges in this edge's gossip groups that take reports. Sorted in place. */
+	/* The live edges in this edge's gossip groups. Sorted in place. */
 	const struct view_member **peers;
 	size_t n_peers;
 	const struct view_member *self; /* one of `peers` */

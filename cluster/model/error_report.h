@@ -72,7 +72,7 @@ struct error_counts {
 struct error_report {
 	bool is_present;   /* false: the sender does not count failures */
 	bool is_truncated; /* a service without a row may have failures too */
-	bool lacks_groups; /* the sender is older than 0.4.0, or had no room for them */
+	bool lacks_groups; /* the report had no room for them */
 	uint32_t n_rows;
 	struct error_counts rows[ERROR_MAX_SERVICES]; /* the most failures first */
 };

@@ -20,7 +20,7 @@ enum {
 };
 enum { OFFER_HOST_MAX = 64 };
 
-/* All zero for an edge of release 0.2.0 or earlier. */
+/* All zero if the node fact had no room for it. */
 struct probe_offer {
 	uint8_t ports[MAX_PUBLIC_PORTS]; /* OFFER_ bits for each TCP port */
 	uint32_t service;                /* error_service_key() of the host's service */
@@ -33,7 +33,7 @@ static inline bool probe_offer_host_ok(const char *host)
 }
 
 struct public_ports {
-	bool is_published; /* false: an edge of release 0.1.0, or a GTM */
+	bool is_published; /* false: a GTM, or an edge whose ports are not known */
 	uint8_t n;
 	struct public_port {
 		uint16_t port;

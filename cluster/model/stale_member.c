@@ -17,24 +17,12 @@ static bool service_is_working(const struct view_service *service)
 
 /* ---- this member ---- */
 
-static bool is_marked_down_as_stale(const struct view_member *self)
-{
-	bool any = false;
-
-	for (size_t i = 0; self && i < self->n_services; i++) {
-		if (service_is_working(&self->services[i]))
-			return false;
-		any |= self->services[i].is_stale;
-	}
-	return any;
-}
-
-void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct view_member *self)
+void stale_watch_step(struct stale_watch *watch, bool is_answered)
 {
 	watch->n_missed = is_answered ? 0 : MIN(watch->n_missed + 1, (unsigned)STALE_AFTER);
 	watch->n_answered = is_answered ? MIN(watch->n_answered + 1, (unsigned)STALE_AFTER) : 0;
 	if (watch->n_missed == STALE_AFTER)
-		watch->staleness = is_marked_down_as_stale(self) ? REPORT_WITHDRAWN : REPORT_STALE;
+		watch->staleness = REPORT_STALE;
 	else if (watch->n_answered == STALE_AFTER)
 		watch->staleness = REPORT_FRESH;
 	else if (watch->n_missed >= STALE_LATE_AFTER || watch->staleness != REPORT_FRESH)
@@ -155,13 +143,9 @@ bool stale_apply(struct view *view)
 		struct view_member *member = &view->members[i];
 
 		view_prefetch(view, i);
-		if (member->staleness < REPORT_STALE)
-			continue;
-		member->details_id = 0;
-		if (member->staleness == REPORT_WITHDRAWN)
-			member->draining = false; /* only set for release 0.1.0 */
 		if (!member_is_stale(member))
 			continue;
+		member->details_id = 0;
 		any = true;
 		member->records[RECORD_PROBE_RESULTS] = SPAN_NONE;
 		if (member->roles & ROLE_EDGE)

@@ -15,8 +15,8 @@ struct stale_watch {
 };
 
 /* Counts one heartbeat, of which the cluster thread sends one per second. A process that is paused
- * as a whole sends none, and so misses none. `self` is this member in the latest view, or NULL. */
-void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct view_member *self);
+ * as a whole sends none, and so misses none. */
+void stale_watch_step(struct stale_watch *watch, bool is_answered);
 
 /* Finishes a new view. A service of a stale edge is marked down if at least a third of the edges
  * that serve it are fresh. Records that a stalled thread no longer updates are removed. Returns

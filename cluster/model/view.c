@@ -14,6 +14,7 @@
 #include "core/base/hash.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
+#include "core/base/release.h"
 #include "core/base/small_file.h"
 
 /* Enough for the largest supported cluster, at a few hundred bytes per member plus its services. */
@@ -111,6 +112,37 @@ void view_member_assign(struct view_member *to, const struct view_member *from)
 	memcpy(to, from,
 	       offsetof(struct view_member, addresses) +
 		       MAX(from->n_addresses, to->n_addresses) * sizeof(struct addr));
+}
+
+bool view_all_run(const struct view *view, unsigned release)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		unsigned running = member_is_live(member->state) ? release_of(member->version) : 0;
+
+		if (running != 0 && running < release)
+			return false;
+	}
+	return true;
+}
+
+void view_refuse_old_members(struct view *view)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		struct view_member *member = &view->members[i];
+
+		view_prefetch(view, i);
+		if (!member->is_too_old)
+			continue;
+		member->details_id = 0;
+		/* A stopped or cached member may have been upgraded since it reported its version.
+		 */
+		member->is_too_old = member_is_known_live(member);
+		if (!member->is_too_old)
+			continue;
+		member->state = MEMBER_DEAD;
+		memset(member->records, 0, sizeof(member->records));
+	}
 }
 
 uint64_t view_new_details_id(void)

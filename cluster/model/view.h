@@ -81,7 +81,6 @@ enum staleness {
 	REPORT_FRESH = 0,
 	REPORT_LATE = 1, /* possibly stalling, or just recovered */
 	REPORT_STALE = 2,
-	REPORT_WITHDRAWN = 3, /* stale, and published as draining for release 0.1.0 */
 };
 
 /* A degraded or down service with one of these shares has a fault of its edge, not of its origins
@@ -130,7 +129,7 @@ enum record_kind {
 	RECORD_SERIALS,        /* the SOA serials that it has raised above the zone files' */
 	RECORD_GEOFENCES,      /* the regions in each geofence; an edge's: its copy of the GTMs' */
 	RECORD_SHIELDS,        /* a reporter's: the cache owners of other regions */
-	RECORD_OLD_PROBERS,    /* a reporter's: the addresses of vantage points before 0.4.0 */
+	RECORD_UNUSED,         /* a reporter of release 0.4.0 may publish it */
 	RECORD_MOVES,          /* changes when DNS moves clients; a reporter's: those of the GTMs */
 	RECORD_PRIMARY,        /* an edge's: whether its region takes each service's writes */
 	RECORD_ORIGIN_DRAINS,  /* any member's: origins that are drained in a whole region */
@@ -164,6 +163,7 @@ struct view_member {
 	enum gossip_role gossip_role;
 	enum staleness staleness;
 	bool was_refused; /* dead because its host refused connections, not by timeout */
+	bool is_too_old;  /* it runs, but counts as dead: see view_refuse_old_members() */
 	bool is_cached;   /* from the member cache, and not confirmed by gossip yet */
 	/* The member is known only from the region summary of `reporter`. Its incarnation is
 	 * exact only once it is dead, and its services have only health, load and capacity. */
@@ -191,7 +191,7 @@ struct view_member {
 	struct member_id reporter;
 	struct member_id issuer; /* of its certificate; zeros: the CA, or it is indirect */
 	uint64_t incarnation;
-	const char *version;                 /* see version_full; no commit before 0.3.0 */
+	const char *version;                 /* see version_full; empty: not known yet */
 	struct span records[N_RECORD_KINDS]; /* empty: not published */
 	struct addr gossip_addr;
 	struct addr rescue_addr; /* where it accepts rescued requests; len 0: nowhere */
@@ -222,14 +222,6 @@ static inline uint8_t view_region_slot(const struct view_member *member)
 static inline bool member_is_known_live(const struct view_member *member)
 {
 	return member_is_live(member->state) && !member->is_cached;
-}
-
-/* True if it runs a release before `minor`, such as "0.4.", which is at most "0.9.". */
-static inline bool member_is_older(const struct view_member *member, const char *minor)
-{
-	const char *version = member->version ?: "";
-
-	return strlen(version) > 3 && version[3] == '.' && strncmp(version, minor, 4) < 0;
 }
 
 static inline bool member_is_stale(const struct view_member *member)
@@ -264,6 +256,8 @@ struct view {
 	bool is_incomplete; /* a large region's summary has not fully arrived */
 	bool is_joining;    /* this member is new in the WAN group, or alone: more may exist */
 	bool is_isolated;   /* nothing is being received, so members listed as dead may be live */
+	/* A host whose handshake has lately failed because of its release; len 0: none. */
+	struct addr incompatible_peer;
 	struct view_ack_report remote_acks;
 	struct span evicted;       /* packed ids */
 	struct span eviction_list; /* its first part, without the members of evicted issuers */
@@ -304,6 +298,9 @@ __attribute__((always_inline)) static inline void view_prefetch(const struct vie
 
 const struct view_member *view_member_by_id(const struct view *view, const struct member_id *id);
 bool view_has_forgotten(const struct view *view, const struct member_id *id);
+/* True if no live member is known to run a release before this one (core/base/release.h). A feature
+ * that needs all members asks this. A regional view covers only its region. */
+bool view_all_run(const struct view *view, unsigned release);
 const struct view_service *view_service_by_name(const struct view_member *member, const char *name);
 
 /* For view builders, tests and simulators: allocates a view of n members, with an arena for strings
@@ -323,6 +320,9 @@ bool view_is_shared(struct view *view);
 struct view *view_recycle(struct view *old, size_t n_members);
 /* As `*to = *from`, but skips the unused addresses. */
 void view_member_assign(struct view_member *to, const struct view_member *from);
+/* Finishes a new view. A live member that is too old counts as dead, and has no records. It stays
+ * in gossip, which is how its upgrade becomes known. */
+void view_refuse_old_members(struct view *view);
 uint64_t view_new_details_id(void); /* unique in this process; any thread */
 /* Sets `services_hash`, and the key of each service. */
 void view_hash_services(struct view_member *member);

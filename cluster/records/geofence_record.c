@@ -220,11 +220,9 @@ static void geofences_merge(struct buf *record, struct span other)
 	geofences_end(record);
 }
 
-/* Releases up to 0.2.0 publish no record, and may have any geofence. */
 static bool gtm_is_starting(const struct view_member *gtm)
 {
-	return member_is_known_live(gtm) && !gtm->records[RECORD_GEOFENCES].len &&
-	       !member_is_older(gtm, "0.3.");
+	return member_is_known_live(gtm) && !gtm->records[RECORD_GEOFENCES].len;
 }
 
 static bool is_geofence_source(const struct view *view, const struct view_member *member)

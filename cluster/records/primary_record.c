@@ -84,11 +84,6 @@ static bool primary_is_source(const struct view *view, const struct view_member 
 				 : member->gossip_role != GOSSIP_LOCAL;
 }
 
-static bool primary_has_published(const struct view_member *member)
-{
-	return member->records[RECORD_PRIMARY].len || member_is_older(member, "0.4.");
-}
-
 /* By service, then the highest state first, then by region. */
 static int primary_rows_compare(const void *left, const void *right)
 {
@@ -113,7 +108,6 @@ static bool primary_rows_list(const struct view *view, struct buf *rows)
 		view_prefetch(view, i);
 		if (!primary_is_source(view, member))
 			continue;
-		has_source |= member_is_older(member, "0.4.");
 		struct span record = member->records[RECORD_PRIMARY];
 		while (primary_record_next(&record, &row)) {
 			bool is_check = row.state >= PRIMARY_CHECK_FAILED;
@@ -144,7 +138,7 @@ static const char *primary_unchecked_region(const struct view *view,
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (primary_is_source(view, member) && primary_has_published(member) &&
+		if (primary_is_source(view, member) && member->records[RECORD_PRIMARY].len &&
 		    !primary_region_checks(checks, n, member->region) &&
 		    view_service_by_name(member, checks->service))
 			return member->region;

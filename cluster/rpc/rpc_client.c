@@ -84,7 +84,6 @@ static const char *rpc_route_request(const struct rpc *rpc, const struct rpc_req
 		if (message->method != ADMIN_GET && !message->signature.input)
 			return "is outside this edge's region; connect to a GTM, or use "
 			       "--operator-key";
-		message->may_change = false; /* a 0.1.0 reporter must not apply it to itself */
 		message->forward_to = at;
 		to = rpc_find_target(view, NULL);
 	}
@@ -147,9 +146,7 @@ static void on_rpc_call_timer(void *arg)
 	if (call->route_error) {
 		rpc_call_fail(call, 502, call->route_error);
 	} else if (local_request.len == 0) {
-		rpc_call_fail(call, 504,
-			      "did not answer in time: it is down, unreachable, or runs an older "
-			      "version");
+		rpc_call_fail(call, 504, "did not answer in time: it is down or unreachable");
 	} else {
 		rpc_call_set_timer(call, RPC_TIMEOUT_MS);
 		rpc_receive(&(struct direct_msg){ .bytes = buf_span(&local_request) },

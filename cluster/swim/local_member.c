@@ -56,7 +56,6 @@ int local_member_init(struct swim *swim, const struct swim_self *self)
 	    self->incarnation > INT64_MAX)
 		return err_new(-EINVAL);
 	swim->me = me;
-	swim->accepted_from_protocol = self->accepted_from_protocol;
 	me->is_self = true;
 	memcpy(me->certificate, self->certificate.at, self->certificate.len);
 	me->alive = (struct swim_claim){

@@ -74,11 +74,6 @@ static void set_death(struct member *member, const struct swim_claim *death)
 	member->against[member->n_against++] = *death;
 }
 
-static bool can_refute_this_member(const struct swim *swim, const struct member *member)
-{
-	return member->alive.protocol_max >= swim->accepted_from_protocol;
-}
-
 /* Declares the member dead on this member's own evidence. */
 static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 {
@@ -89,7 +84,7 @@ static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 		.incarnation = member->incarnation,
 	};
 
-	if (!can_refute_this_member(swim, member) || !swim_sign_claim(swim, &claim)) {
+	if (!swim_sign_claim(swim, &claim)) {
 		member->suspect_until = mono_add_ms(swim->now, MS_PER_S);
 		return;
 	}
@@ -189,7 +184,7 @@ void claims_accuse(struct swim *swim, struct member *member, bool refused)
 	};
 
 	if (swim->leaving || !swim_is_live(member) || member->is_self ||
-	    !can_refute_this_member(swim, member) || !swim_sign_claim(swim, &claim))
+	    !swim_sign_claim(swim, &claim))
 		return;
 	if (!accusation_by(member, &swim->me->id) || !swim_is_due(swim, member->unanswered_since))
 		member->unanswered_since = swim->now;

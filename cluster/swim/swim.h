@@ -21,12 +21,8 @@
 enum {
 	SWIM_MAX_SEEDS = 64,
 	SWIM_MAX_WATCHED = 8,
+	/* In alive claims. Release 0.4.0 turns features off for a member that announces less. */
 	SWIM_PROTOCOL_MIN = 1,
-	SWIM_PROTOCOL_GROUPS = 2,        /* regions may have their own groups */
-	SWIM_PROTOCOL_FEED = 3,          /* edges answer requests for their latency data */
-	SWIM_PROTOCOL_LARGE_REPORTS = 4, /* an edge may report more than 768 services */
-	SWIM_PROTOCOL_ISSUERS = 4,       /* certificates from an issuer key are accepted */
-	SWIM_PROTOCOL_LIMITS = 5,        /* edges take and relay the reports of rate limits */
 	SWIM_PROTOCOL_MAX = 5,
 };
 
@@ -59,9 +55,6 @@ struct swim_self {
 	struct span certificate;
 	uint64_t incarnation; /* higher than any that this identity has used; at least 1 */
 	uint32_t group;
-	/* Members below this protocol version reject the certificate. They could not refute this
-	 * member's accusations, so it makes none against them. */
-	uint32_t accepted_from_protocol;
 };
 
 struct swim;

@@ -68,7 +68,6 @@ struct swim {
 	mono_t now, due_at; /* due_at: the requested time of the next step */
 	struct members members;
 	struct member *me;
-	uint32_t accepted_from_protocol; /* see struct swim_self */
 	bool started, leaving;
 	uint64_t n_steps;
 	uint64_t generation; /* of the local facts */

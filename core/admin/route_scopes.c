@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * route_scopes: one table serves both daemons, so a member can check a request that it only
- * forwards. Release 0.1.0 would not check it.
+ * forwards.
  */
 #include "core/admin/route_scopes.h"
 
@@ -117,7 +117,6 @@ bool route_scopes_accept(struct admin_request *request, bool is_recipient)
 	unsigned wanted = route_scopes_of(request);
 
 	if (caller->scopes.len == 0) {
-		/* A forwarder adds nothing: release 0.1.0 ignores the signature and obeys this. */
 		caller->may_change |= is_recipient;
 		return true;
 	}

@@ -4,6 +4,7 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/release.h"
 #include "ctl/cmd/overview_tables.h"
 #include "ctl/cmd/status_problems.h"
 #include "ctl/cmd/status_worst.h"
@@ -11,7 +12,7 @@
 
 enum { VERSION_TEXT_MAX = 32 };
 
-/* Releases before 0.3.0 report no commit. */
+/* A member whose version is not known yet has no commit. */
 static const char *version_text(const json_t *daemon, char text[VERSION_TEXT_MAX])
 {
 	const char *commit = json_string_value(json_object_get(daemon, "commit"));
@@ -296,6 +297,39 @@ static void print_unchecked(struct buf *out, const json_t *pools)
 			   n, n == 1 ? " is" : "s are");
 }
 
+/* Not one of the problems: an upgrade passes through this state, and a daemon of the previous
+ * release would not list it. */
+static void print_mixed_releases(struct buf *out, const json_t *members)
+{
+	const char *oldest = NULL, *newest = NULL;
+	size_t n = 0, n_oldest = 0;
+
+	JSON_EACH (member, members) {
+		const char *version = string_at(member, "version");
+
+		if (!has_live_state(member) || flag_at(member, "remembered") ||
+		    !release_of(version))
+			continue;
+		if (!oldest || release_of(version) < release_of(oldest)) {
+			oldest = version;
+			n_oldest = 0;
+		}
+		if (release_of(version) > release_of(newest))
+			newest = version;
+		n_oldest += release_of(version) == release_of(oldest);
+		n++;
+	}
+	if (n_oldest == n)
+		return;
+	char text[160];
+
+	snprintf(text, sizeof(text),
+		 "the cluster runs mixed releases, %.16s and %.16s. Members on %.16s: %zu of %zu.",
+		 oldest, newest, oldest, n_oldest, n);
+	text_add_after(out, "Note: ", text);
+	buf_add_byte(out, '\n');
+}
+
 static int print_status(struct buf *out, json_t *root, bool shows_all)
 {
 	status_problems_print_verdict(out, json_object_get(root, "problems"));
@@ -306,6 +340,7 @@ static int print_status(struct buf *out, json_t *root, bool shows_all)
 	if (r == 0 && shows_all)
 		r = print_details(out, root);
 	print_source(out, root, shows_all);
+	print_mixed_releases(out, json_object_get(json_object_get(root, "view"), "members"));
 	print_unchecked(out, json_object_get(root, "pools"));
 	return err_pass(r);
 }

@@ -103,8 +103,7 @@ static int merge_answer_evictions(struct join *join, const json_t *answer)
 	struct verify_key *ca = NULL;
 
 	buf_init(&bytes, EVICTIONS_MAX_BYTES + 4);
-	if (!json_base64_read(answer, "all_evictions", &bytes) &&
-	    !json_base64_read(answer, "evictions", &bytes) && !bytes.failed)
+	if (!json_base64_read(answer, "all_evictions", &bytes) && !bytes.failed)
 		return COMMAND_OK;
 	(void)evictions_load(&evictions, join->token.ca_public, join->identity);
 	int r = verify_key_new(join->token.ca_public, &ca);
@@ -114,11 +113,7 @@ static int merge_answer_evictions(struct join *join, const json_t *answer)
 	if (bytes.failed || (r != EVICTIONS_KNOWN && r != EVICTIONS_CHANGED))
 		return command_fail(join->ctl, COMMAND_FAILED,
 				    "the GTM sent an invalid eviction list");
-	if (evictions.len > EVICTIONS_SHORT_BYTES &&
-	    save_identity_part(join, EVICTIONS_LONG_FILE, evictions_bytes(&evictions)) !=
-		    COMMAND_OK)
-		return COMMAND_FAILED;
-	return save_identity_part(join, IDENTITY_EVICTIONS_FILE, evictions_short_bytes(&evictions));
+	return save_identity_part(join, IDENTITY_EVICTIONS_FILE, evictions_bytes(&evictions));
 }
 
 static int save_answer_parts(struct join *join, const json_t *answer)

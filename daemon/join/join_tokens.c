@@ -468,15 +468,6 @@ static int issue_enrolment(const struct feature_env *env, struct certificate *wa
 	return err_pass(r);
 }
 
-/* For a host that runs an older release. */
-static json_t *short_evictions_json(const struct view *view)
-{
-	struct evictions evictions = { .n = 0 };
-
-	(void)evictions_merge(&evictions, NULL, view->signed_evictions);
-	return json_base64_new(evictions_short_bytes(&evictions));
-}
-
 static json_t *enrolment_files_json(const struct feature_env *env, const struct certificate *wanted)
 {
 	const char *identity = env->cluster_conf->identity;
@@ -527,9 +518,8 @@ static void enrol_member(struct token_table *table, struct admin_request *reques
 	admin_audit_event(env->admin, actor, "POST", target, 200);
 	LOG_INFO("cluster.enrolled", kv_str("member", wanted.name), kv_str("region", wanted.region),
 		 kv_str("role", scope->role), kv_str("id", id_text));
-	json_t *reply = json_pack("{s:s, s:o, s:o, s:o, s:o}", "region", wanted.region,
-				  "certificate", json_base64_new(span_of(bytes, len)), "evictions",
-				  short_evictions_json(*env->view), "all_evictions",
+	json_t *reply = json_pack("{s:s, s:o, s:o, s:o}", "region", wanted.region, "certificate",
+				  json_base64_new(span_of(bytes, len)), "all_evictions",
 				  json_base64_new((*env->view)->signed_evictions), "seeds",
 				  seeds_json(*env->view));
 	if (json_object_update(reply, files) < 0)

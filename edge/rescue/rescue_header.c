@@ -28,10 +28,9 @@ enum rescue_part {
 	PART_DER,
 	PART_TLS_VERSION,
 	PART_TLS_CIPHER,
-	PART_LISTENER, /* any bytes, because it is only compared; release 0.1.0 omits it */
+	PART_LISTENER, /* any bytes, because it is only compared */
 	N_PARTS,
 };
-/* IS_HTTP3 comes with IS_HTTP2, which is what an older edge then reports. */
 enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8, IS_HTTP3 = 16, IS_FILL = 32 };
 enum { IS_PRIMARY_READ = 64, IS_PRIMARY_WRITE = 128 };
 
@@ -123,9 +122,8 @@ static bool rescue_parts_decode(struct span text, struct arena *arena, struct sp
 		parts[part] = cursor_bytes(&c, cursor_u16(&c));
 		c.failed |= !rescue_part_is_valid(part, parts[part]);
 	}
-	bool is_valid = !c.failed && parts[PART_BITS].len > 0;
 	parts[PART_LISTENER] = cursor_bytes(&c, cursor_u16(&c));
-	return is_valid;
+	return !c.failed && parts[PART_BITS].len > 0;
 }
 
 static bool rescue_addr_parse(struct span text, struct addr *addr)

@@ -97,8 +97,8 @@ bool share_header_take_request(struct http_head *head, struct share_request *ret
 		ret_request->slice_index = cursor_u64(&c);
 		ret_request->slice_version = cursor_u64(&c);
 	}
-	bool is_valid = !c.failed;
-	ret_request->waited_ms = cursor_u32(&c); /* 0 if it is missing, like the rest */
+	ret_request->waited_ms = cursor_u32(&c);
+	bool is_valid = !c.failed; /* release 0.4.0 ends here, and the rest reads as 0 */
 	struct scope_access *access = &ret_request->access;
 	access->route = cursor_u32(&c);
 	uint8_t n_guards = cursor_u8(&c);

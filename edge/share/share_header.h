@@ -16,7 +16,7 @@ enum share_request_flag {
 	SHARE_REFETCH = 8,     /* and without validators */
 	SHARE_SLICE = 16,
 	SHARE_CONTINUES = 32, /* as in fill_slice */
-	SHARE_RANGE = 64,     /* a 206 for the client's Range; 0.3.0 sends the whole object */
+	SHARE_RANGE = 64,     /* a 206 for the client's Range */
 };
 
 struct share_request {
@@ -24,7 +24,7 @@ struct share_request {
 	uint64_t digest;     /* of the key, and of the settings on which both edges must agree */
 	uint64_t validators; /* share_header_validators() of the sender's stale copy; 0: none */
 	uint64_t slice_index, slice_version; /* with SHARE_SLICE; version 0: any */
-	uint32_t waited_ms;                  /* of the client's `lock_timeout`; 0.3.0 sends none */
+	uint32_t waited_ms;                  /* of the client's `lock_timeout` */
 	struct scope_access access;          /* of the sender's route; 0.4.0 sends none */
 };
 

@@ -173,8 +173,7 @@ static void update_doubt(struct key_sync *sync, const struct view *view, bool is
 
 	KEY_PEERS_EACH (peer, sync) {
 		bool answers = peer->status == 200 && !flag_at(peer->index, "is_reading");
-		all_answer &=
-			answers || peer->status == 404; /* an older release waits for no GTM */
+		all_answer &= answers;
 		any_answers |= answers;
 		is_vouched |= answers && !flag_at(peer->index, "is_in_doubt");
 		has_origin |= answers && flag_at(peer->index, "has_synced");

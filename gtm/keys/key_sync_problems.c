@@ -27,13 +27,11 @@ static json_t *explain_key_wait(const struct synced_zone *zone, const char *step
 			  "that it has the same DNSKEY records and release";
 	int64_t use = key_peer_report(peer, zone).use;
 
-	if (peer->status == 404)
-		why = "runs a release that does not share keys: upgrade it";
-	else if (peer->status != 200)
+	if (peer->status != 200)
 		return json_sprintf(
 			"The %s of zone %s waits for %s, which is unreachable: " FORGET_REMEDY,
 			step, name, gtm, gtm);
-	else if (use == KEY_USE_UNSIGNED || use == KEY_USE_FILES)
+	if (use == KEY_USE_UNSIGNED || use == KEY_USE_FILES)
 		why = "does not sign with these keys: give it the same dnssec.policy";
 	return json_sprintf("The %s of zone %s waits for %s, which %s", step, name, gtm, why);
 }

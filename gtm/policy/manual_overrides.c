@@ -386,7 +386,8 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 						       ? override_slot(set, &entry, packed_at)
 						       : NULL;
 
-		/* Releases up to 0.2.0 pass an override on without this field. */
+		/* A newer override from a GTM that has missed the bad content must not undo its
+		 * purge. */
 		if (slot && override_same_target(slot, &entry)) {
 			set->revision += entry.bad_content_number > slot->bad_content_number;
 			slot->bad_content_number = entry.bad_content_number =
@@ -399,8 +400,6 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 			   !override_is_newer(
 				   slot, &entry)) { /* transit time only makes it seem younger */
 			slot->issued_at = mono_min(slot->issued_at, entry.issued_at);
-			/* Releases up to 0.3.0 pass an override on without its deadline. */
-			slot->deadline_s = MAX(slot->deadline_s, entry.deadline_s);
 		}
 	}
 }

@@ -125,7 +125,6 @@ static void inherit_planner(struct planner *planner, const struct planner *befor
 	planner_set_targets(planner, before->targets);
 	planner->checkpoint_at = before->checkpoint_at;
 	planner->started_at = before->started_at;
-	planner->hash_until = before->hash_until;
 	planner->errors_at = before->errors_at;
 	ejection_inherit(&planner->ejections, planner->conf, &before->ejections, before->conf);
 	planner->partition.is_cut_off = before->partition.is_cut_off;
@@ -370,7 +369,7 @@ void planner_clone_spill(struct planner *clone, mono_t now)
 	(void)record_admission(clone, now);
 	if (!clone->partition.is_cut_off)
 		plan_spillover(clone, now);
-	planner_assign(clone, now);
+	planner_assign(clone);
 }
 
 int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
@@ -438,7 +437,7 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 		      planner->overrides_sent != planner->overrides.revision;
 	if (is_due && !planner->partition.is_cut_off)
 		plan_spillover(planner, moment.now);
-	planner_assign(planner, moment.now);
+	planner_assign(planner);
 	if (is_due || is_count_due || planner->has_new_forward ||
 	    planner->n_deadlines_sent != overrides_n_past_deadline(&planner->overrides, moment.now))
 		write_planner_records(planner, moment.now);

@@ -98,7 +98,6 @@ struct planner {
 	struct cohorts *cohorts; /* a reference; NULL: no client is measured */
 	struct client_count count;
 	struct spill_plans plans;
-	mono_t hash_until;      /* no plans until then, because a peer supports none */
 	struct flow_model flow; /* of the current service */
 
 	size_t *service_of_name;                 /* owned */
@@ -194,13 +193,12 @@ bool client_count_advance(struct client_count *count, int64_t wall_ms);
 void planner_count_clients(struct planner *planner, const struct view *view, bool is_due);
 /* Takes them over from a planner with the same RTT store, so that a reload moves no client. */
 void planner_inherit_clients(struct planner *planner, const struct planner *before);
-bool planner_wants_plan(const struct planner *planner, const struct planner_service *service,
-			mono_t now);
+bool planner_wants_plan(const struct planner *planner, const struct planner_service *service);
 /* Sets the demands that are gossiped with new limits. Without `is_planned` there are none. */
 void planner_agree_on_demand(const struct planner *planner, struct planner_service *service,
 			     bool is_planned);
 /* Updates `plans` for the current limits and ceilings. */
-void planner_assign(struct planner *planner, mono_t now);
+void planner_assign(struct planner *planner);
 /* As flow_add_shares(), by the service's plan if it has one. */
 void planner_add_flows(struct planner *planner, const struct planner_service *service,
 		       double weight, double *shares);

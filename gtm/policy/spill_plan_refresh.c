@@ -126,12 +126,11 @@ static struct spill_plan *current_spill_plan(struct planner *planner,
 
 /* Plans are costly, so only the busiest services get one. A service keeps its plan while a region
  * is limited. */
-bool planner_wants_plan(const struct planner *planner, const struct planner_service *service,
-			mono_t now)
+bool planner_wants_plan(const struct planner *planner, const struct planner_service *service)
 {
 	double its_rps = 0, all_rps = 0;
 
-	if (!planner->cohorts || mono_before(now, planner->hash_until) || !service->conf->lead ||
+	if (!planner->cohorts || !service->conf->lead ||
 	    service->conf->lead->policy != STEER_NEAREST)
 		return false;
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
@@ -168,13 +167,13 @@ void planner_agree_on_demand(const struct planner *planner, struct planner_servi
 	}
 }
 
-void planner_assign(struct planner *planner, mono_t now)
+void planner_assign(struct planner *planner)
 {
 	struct spill_plans plans = { 0 };
 
 	EACH_ACTIVE_SERVICE (planner, service) {
 		if (!service->spill.has_agreed_demand || plans.n == MAX_SPILL_PLANS ||
-		    !planner_wants_plan(planner, service, now))
+		    !planner_wants_plan(planner, service))
 			continue;
 		struct spill_plan *plan = current_spill_plan(planner, service);
 		if (plan)

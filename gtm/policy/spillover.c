@@ -531,10 +531,9 @@ static bool can_spill(const struct planner_service *service)
 }
 
 /* Builds planner->flow. Returns true if it is the model for a plan. */
-static bool model_spillover(struct planner *planner, const struct planner_service *service,
-			    mono_t now)
+static bool model_spillover(struct planner *planner, const struct planner_service *service)
 {
-	bool is_planned = planner_wants_plan(planner, service, now);
+	bool is_planned = planner_wants_plan(planner, service);
 
 	flow_init(&planner->flow, planner->conf, service->conf, service->known, &planner->mix,
 		  is_planned ? &planner->cohorts->latency : NULL);
@@ -544,7 +543,7 @@ static bool model_spillover(struct planner *planner, const struct planner_servic
 static void settle_service(struct planner *planner, struct planner_service *service, mono_t now)
 {
 	struct spillover *spill = &service->spill;
-	bool is_planned = model_spillover(planner, service, now);
+	bool is_planned = model_spillover(planner, service);
 	uint64_t round = spill->round;
 
 	spill_settle(spill, &planner->conf->rules->spillover, &planner->flow, planner->totals, now);
@@ -588,7 +587,7 @@ void plan_spillover(struct planner *planner, mono_t now)
 	EACH_ACTIVE_SERVICE (planner, service) {
 		if (!can_spill(service))
 			continue;
-		(void)model_spillover(planner, service, now);
+		(void)model_spillover(planner, service);
 		spill_expect(&service->spill, conf, &planner->flow, service->conf->lead->ttl_s,
 			     planner->totals, now);
 	}

@@ -10,7 +10,7 @@
 
 #include "proto/steering.pb-c.h"
 
-enum { PEER_MOVE_TTLS = 2, OLD_PEER_MS = 60 * 1000 };
+enum { PEER_MOVE_TTLS = 2 };
 
 struct admission_row {
 	Meridian__ServiceGates row;
@@ -90,7 +90,7 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 	record.regions = regions;
 	record.n_regions = conf->n_regions;
 	record.services = rows;
-	record.has_supports_plans = record.supports_plans = true;
+	record.has_supports_plans = record.supports_plans = true; /* release 0.4.0 reads it */
 	record.has_count_slot = planner->count.is_in_use;
 	record.count_slot = planner->count.slot;
 	EACH_SERVICE (planner, service) {
@@ -207,8 +207,6 @@ void planner_merge_admission(struct planner *planner, struct span record, mono_t
 			   : NULL;
 	if (!from || from->n_regions > STEER_MAX_REGIONS)
 		return;
-	if (!from->supports_plans)
-		planner->hash_until = mono_add_ms(now, OLD_PEER_MS);
 	planner->count.peer_differs |=
 		from->has_count_slot && from->count_slot != planner->count.slot;
 	for (size_t i = 0; i < from->n_regions; i++)

@@ -298,7 +298,8 @@ def test_long_lists_and_a_full_token_table_of_release_0_2_0_spread(site):
     until(lambda: sum("creator" not in token and not token["revoked"] for token in page("gtm-4", "/tokens")["tokens"]) == len(tokens),
           "gtm-4 has the tokens", 60)
     site.stop("gtm-3", "gtm-4")
-    assert (site.identity("gtm-4") / "evictions").stat().st_size <= 4224, "older releases would not start"
+    # Release 0.4.0 stored long lists in a file of their own.
+    (site.identity("gtm-4") / "evictions").rename(site.identity("gtm-4") / "evictions.long")
     site.start("gtm-4")
     until(lambda: base64.b64decode(page("gtm-4", "/evictions")["lists"]) == lists, "gtm-4 has loaded the lists")
 

@@ -21,7 +21,7 @@ def test_5000_services_and_10000_pools_are_steered(tmp_path):
     cluster = ManyServices(tmp_path, {"eu-west": 1, "us-east": 1}, 5000, {"eu-west": 10_000, "us-east": 2})
     try:
         cluster.start().check_failover_and_restart("eu-west", "us-east")
-        for event in ("cluster.report", "rescue.ways", "steer.unsaid", "cluster.services_truncated"):
+        for event in ("cluster.report", "rescue.ways", "steer.unsaid"):
             assert not any(program.says(event) for program in cluster.programs), event
     finally:
         cluster.stop()

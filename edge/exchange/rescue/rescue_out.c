@@ -153,7 +153,7 @@ static bool is_lost_between_edges(const struct exchange *x, enum close_reason re
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			 struct fetch_fallback *ret_detour)
 {
-	/* An edge of release 0.2.0 or earlier refuses HTTP/1.1 in the TLS handshake. */
+	/* This is how a failed TLS handshake of the HTTP/1.1 fallback arrives. */
 	bool is_refused = x->is_rescued_out && reason == REASON_UPGRADE_REFUSED;
 
 	if (!is_refused && !rescue_may_retry(x, reason, untouched)) {

@@ -72,6 +72,27 @@ static void node_comes_back(void **state)
 	assert_true(back.ports.n == 1 && back.ports.n_http3 == 0);
 }
 
+static void the_largest_node_fits_a_summary_and_keeps_its_release(void **state)
+{
+	struct node_fact node = { .has_location = true,
+				  .n_addresses = MEMBER_MAX_ADDRESSES,
+				  .ports = { true, MAX_PUBLIC_PORTS, .n_http3 = MAX_PUBLIC_PORTS },
+				  .capacity_rps = UINT32_MAX,
+				  .can_own_keys = true,
+				  .version = "10.100.10+1a2b3c4d" },
+			 back;
+	uint8_t bytes[FACT_MAX_BYTES];
+
+	assert_true(addr_parse(SPAN_LIT("[2001:db8::1]:443"), &node.rescue_addr));
+	for (size_t i = 0; i < MEMBER_MAX_ADDRESSES; i++)
+		node.addresses[i] = node.rescue_addr;
+	size_t len = fact_pack_node(&node, bytes);
+
+	assert_int_equal(len, SUMMARY_MAX_NODE_BYTES);
+	assert_true(fact_unpack_node(*state, span_of(bytes, len), &back));
+	assert_string_equal(back.version, "10.100.10+1a");
+}
+
 static void node_that_makes_no_sense_is_refused(void **state)
 {
 	struct node_fact node = { .has_location = true, .latitude = NAN }, back;
@@ -183,6 +204,10 @@ static void load_and_drain_come_back_whole_or_not_at_all(void **state)
 	assert_true(fact_unpack_drain(*state, span_of(bytes, len), &draining, &staleness));
 	assert_int_equal(staleness, REPORT_LATE);
 	assert_true(draining);
+	/* A stalled edge of release 0.4.0. */
+	assert_true(fact_unpack_drain(*state, SPAN_LIT("\x08\x01\x10\x03"), &draining, &staleness));
+	assert_int_equal(staleness, REPORT_STALE);
+	assert_false(draining);
 	assert_false(fact_unpack_drain(*state, SPAN_NONE, &draining, &staleness));
 }
 
@@ -246,6 +271,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_busiest_services_have_their_load_told_and_summed),
 		cmocka_unit_test(node_comes_back),
+		cmocka_unit_test(the_largest_node_fits_a_summary_and_keeps_its_release),
 		cmocka_unit_test(node_that_makes_no_sense_is_refused),
 		cmocka_unit_test(services_come_back),
 		cmocka_unit_test(longest_page_fits),

@@ -109,23 +109,6 @@ static void five_edges_are_flat_and_the_sixth_makes_a_group(void **state)
 	assert_int_equal(n_live_in(view_of(GTM), WEST), 6);
 }
 
-static void all_stay_flat_while_one_cannot_read_rosters(void **state)
-{
-	(void)state;
-	start(0, WEST);
-	struct swim_claim old = groups_me(world.hosts[1].groups)->alive;
-	old.protocol_max = SWIM_PROTOCOL_GROUPS - 1;
-	world.hosts[1].top_incarnation = ++old.incarnation;
-	sign(1, SWIM_WAN, &old);
-	world_stop(&world, 1); /* or it would put that right */
-	hear(GTM, 1, SWIM_WAN, &old);
-	world.conf.suspicion_min_ms = world.hosts[GTM].conf.timing[LEVEL_WAN].suspicion_min_ms =
-		2 * REST_MS;
-	start(WEST, EAST);
-	assert_int_equal(swim_n_live(groups_swim(world.hosts[GTM].groups, LEVEL_WAN)), EAST);
-	assert_int_equal(groups_role(world.hosts[WEST].groups), GOSSIP_WAN_ONLY);
-}
-
 static void a_ward_is_as_good_a_seed_as_any(void **state)
 {
 	(void)state;
@@ -654,7 +637,6 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		STORY(five_edges_are_flat_and_the_sixth_makes_a_group),
-		STORY(all_stay_flat_while_one_cannot_read_rosters),
 		STORY(a_ward_is_as_good_a_seed_as_any),
 		STORY(wards_find_the_world_without_seeds_or_representatives),
 		STORY(a_regions_load_is_whole_at_gtms_and_wards),

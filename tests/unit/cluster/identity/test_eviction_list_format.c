@@ -83,8 +83,7 @@ static void longest_list_travels_as_a_fact(void **state)
 	assert_int_equal(evict_id(&list, &ca, 0), 0);
 	assert_true(list.len <= SWIM_MAX_FACT_BYTES);
 	assert_int_equal(list.n_kept, EVICTIONS_MAX_MEMBERS);
-	assert_true(evictions_short_bytes(&list).len <= EVICTIONS_SHORT_BYTES);
-	assert_true(evictions_read(ca.public_key, evictions_short_bytes(&list), 0, &back));
+	assert_true(evictions_read(ca.public_key, evictions_bytes(&list), 0, &back));
 	assert_int_equal(back.n, EVICTIONS_MAX);
 	assert_int_equal(evict_id(&list, &ca, EVICTIONS_MAX), -ENOSPC);
 }

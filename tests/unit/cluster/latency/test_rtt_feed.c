@@ -14,19 +14,12 @@ static struct one {
 	struct view_member member;
 	struct rtt_table *table;
 	struct rtt_feed *feed;
-	bool is_old;
 	bool knows[MAX_NETS];
 	size_t n_known, n_rows, bytes_to[N];
 } all[N];
 static mono_t now;
 static struct rng rng;
 static unsigned loss_pct;
-
-static bool takes_part(void *arg, const struct member_id *id)
-{
-	(void)arg;
-	return !all[id->bytes[0]].is_old;
-}
 
 static void on_send(void *arg, const struct member_id *to, const struct rtt_feed_message *message)
 {
@@ -69,8 +62,9 @@ static void begin(struct one *one)
 	one->member.incarnation++;
 	if (one->member.roles == ROLE_EDGE)
 		assert_int_equal(rtt_table_new(1 << 20, rng_u64(&rng), &one->table), 0);
-	const struct rtt_feed_conf conf = { one->table, rng_u64(&rng), BUDGET, takes_part,
-					    on_send,    on_take,       one };
+	const struct rtt_feed_conf conf = {
+		one->table, rng_u64(&rng), BUDGET, on_send, on_take, one
+	};
 
 	assert_int_equal(rtt_feed_new(&conf, &one->feed), 0);
 }
@@ -193,17 +187,16 @@ static void only_speakers_cross_the_wan_and_a_new_one_has_all(void **state)
 	assert_int_equal(all[GTM].n_known, N - WARD);
 }
 
-static void an_old_edge_is_not_asked_and_a_foreign_one_not_answered(void **state)
+static void a_foreign_edge_is_not_answered(void **state)
 {
 	const struct rtt_feed_message question = { .kind = RTT_FEED_REQUEST, .seq = 1 };
 
 	(void)state;
-	all[LONE].is_old = true;
 	measure(SPEAKER, 0, 5);
 	run(1);
 	on_send(&all[LONE], &all[SPEAKER].member.id, &question);
 	run(5);
-	assert_int_equal(all[GTM].bytes_to[LONE] + all[SPEAKER].bytes_to[LONE], 0);
+	assert_int_equal(all[SPEAKER].bytes_to[LONE], 0);
 }
 
 int main(void)
@@ -216,8 +209,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(either_side_may_start_anew, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(only_speakers_cross_the_wan_and_a_new_one_has_all,
 						set_up, tear_down),
-		cmocka_unit_test_setup_teardown(
-			an_old_edge_is_not_asked_and_a_foreign_one_not_answered, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_foreign_edge_is_not_answered, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,7 +19,6 @@ static struct view *view_of(const char *edges)
 		view->members[i] = (struct view_member){
 			.roles = ROLE_EDGE,
 			.staleness = staleness,
-			.draining = staleness == REPORT_WITHDRAWN,
 			.services = web,
 			.n_services = 1,
 			.records[RECORD_PROBE_RESULTS] = SPAN_LIT("probes"),
@@ -47,9 +46,9 @@ static void stale_edges_leave_while_a_third_is_fresh(void **state)
 {
 	(void)state;
 	expect_serving(view_of("02"), "+-");
-	expect_serving(view_of("023"), "+--");
-	expect_serving(view_of("0223"), "++++");
-	expect_serving(view_of("23"), "++");
+	expect_serving(view_of("022"), "+--");
+	expect_serving(view_of("0222"), "++++");
+	expect_serving(view_of("22"), "++");
 }
 
 static void late_edges_serve_but_replace_nobody(void **state)
@@ -91,19 +90,15 @@ static void probe_results_of_a_stale_member_are_dropped(void **state)
 	view_unref(view);
 }
 
-/* `heartbeats`: '+' answered, '-' missed. `expected`: the last edge's staleness after each. */
-static void expect_steps(const char *others, const char *heartbeats, const char *expected)
+/* `heartbeats`: '+' answered, '-' missed. `expected`: the staleness after each. */
+static void expect_steps(const char *heartbeats, const char *expected)
 {
 	struct stale_watch watch = { 0 };
-	char edges[8], steps[32] = "";
+	char steps[32] = "";
 
 	for (size_t i = 0; heartbeats[i]; i++) {
-		snprintf(edges, sizeof(edges), "%s%d", others, (int)watch.staleness);
-		struct view *view = view_of(edges);
-		stale_apply(view);
-		stale_watch_step(&watch, heartbeats[i] == '+', &view->members[strlen(others)]);
+		stale_watch_step(&watch, heartbeats[i] == '+');
 		steps[i] = (char)('0' + watch.staleness);
-		view_unref(view);
 	}
 	assert_string_equal(steps, expected);
 }
@@ -111,16 +106,9 @@ static void expect_steps(const char *others, const char *heartbeats, const char 
 static void five_missed_heartbeats_are_a_stall_and_one_answer_ends_it(void **state)
 {
 	(void)state;
-	expect_steps("0", "+-+-+-+", "0000000");
-	expect_steps("0", "----+----+", "0111111111");
-	expect_steps("0", "-------++++++", "0111233111100");
-}
-
-static void an_edge_without_replacement_does_not_withdraw(void **state)
-{
-	(void)state;
-	expect_steps("", "-------", "0111222");
-	expect_steps("2", "-------", "0111222");
+	expect_steps("+-+-+-+", "0000000");
+	expect_steps("----+----+", "0111111111");
+	expect_steps("-------++++++", "0111222111100");
 }
 
 int main(void)
@@ -131,7 +119,6 @@ int main(void)
 		cmocka_unit_test(only_an_edge_that_serves_the_service_is_a_replacement),
 		cmocka_unit_test(probe_results_of_a_stale_member_are_dropped),
 		cmocka_unit_test(five_missed_heartbeats_are_a_stall_and_one_answer_ends_it),
-		cmocka_unit_test(an_edge_without_replacement_does_not_withdraw),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,8 +21,7 @@ static int set_up(void **state)
 	(void)state;
 	view = (struct view){ .members = members, .n_members = N_MEMBERS };
 	for (size_t i = 0; i < N_MEMBERS; i++)
-		members[i] = (struct view_member){ .roles = i == EDGE ? ROLE_EDGE : ROLE_GTM,
-						   .version = "0.1.0" };
+		members[i] = (struct view_member){ .roles = i == EDGE ? ROLE_EDGE : ROLE_GTM };
 	buf_init(&none, GEOFENCES_BUF_BYTES);
 	europe = result = none;
 	geofences_begin(&none);
@@ -120,7 +119,6 @@ static void every_live_gtm_must_allow_it(void **state)
 {
 	(void)state;
 	members[GTM_1].records[RECORD_GEOFENCES] = buf_span(&none);
-	assert_string_equal(verdict(buf_span(&none)), "unknown");
 	members[GTM_2].records[RECORD_GEOFENCES] = buf_span(&europe);
 	assert_string_equal(verdict(SPAN_NONE), "fenced");
 	members[GTM_2].state = MEMBER_DEAD;
@@ -133,8 +131,6 @@ static void every_live_gtm_must_allow_it(void **state)
 static void a_starting_gtm_changes_nothing(void **state)
 {
 	(void)state;
-	members[GTM_1].version = "";
-	members[GTM_2].version = "0.3.0+abc";
 	assert_string_equal(verdict(SPAN_NONE), "unknown");
 	assert_string_equal(verdict(buf_span(&none)), "open");
 	assert_string_equal(verdict(buf_span(&europe)), "fenced");

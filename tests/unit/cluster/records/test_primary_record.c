@@ -122,10 +122,6 @@ static void a_region_without_checks_holds_no_write_back(void **state)
 	(void)state;
 	view->members[US].records[RECORD_PRIMARY] = SPAN_NONE;
 	expect("none /"); /* its record may be on its way */
-	view->members[US].version = "0.3.0+adb8ff08";
-	expect("pending /us");
-	view->members[US].version = "0.10.0";
-	expect("none /");
 	publishes(US, PRIMARY_CHECK_FAILED, NULL);
 	expect("pending /us");
 	checks(AP, true);

@@ -111,7 +111,7 @@ static inline void core_step(struct core *core, const struct swim_event *event)
 	swim_step(core->swim, core->now, event, &core->did);
 }
 
-static inline struct core core_new_accepted_from(uint32_t protocol)
+static inline struct core core_new(void)
 {
 	static struct member_id id;
 	struct core core = { .now = { 1000000000 } };
@@ -122,16 +122,10 @@ static inline struct core core_new_accepted_from(uint32_t protocol)
 		.addr = core_addr(CORE_SELF),
 		.certificate = span_of(id.bytes, MEMBER_ID_BYTES),
 		.incarnation = 5,
-		.accepted_from_protocol = protocol,
 	};
 	assert_int_equal(swim_new(&swim_conf_lan, &core_env, &self, 1, &core.swim), 0);
 	core_step(&core, &(struct swim_event){ .kind = SWIM_TICK });
 	return core;
-}
-
-static inline struct core core_new(void)
-{
-	return core_new_accepted_from(0);
 }
 
 static inline void core_free(struct core *core)

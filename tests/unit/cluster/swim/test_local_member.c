@@ -39,21 +39,6 @@ static void renewed_certificate_is_gossiped_in_a_newer_claim(void **state)
 	core_free(&core);
 }
 
-static void member_that_rejects_the_certificate_is_not_accused(void **state)
-{
-	(void)state;
-	struct core core = core_new_accepted_from(SWIM_PROTOCOL_ISSUERS);
-	struct swim_claim current = core_alive(2, 1);
-
-	current.protocol_max = SWIM_PROTOCOL_ISSUERS;
-	core_hear(&core, 2, core_signed(current));
-	core_hear(&core, 2, core_alive(1, 1));
-	core_run(&core, 60000, 0);
-	assert_int_equal(core_member(&core, 1)->state, MEMBER_ALIVE);
-	assert_int_equal(core_member(&core, 2)->state, MEMBER_DEAD);
-	core_free(&core);
-}
-
 static void forged_accusation_of_us_raises_nothing(void **state)
 {
 	(void)state;
@@ -176,7 +161,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(accused_member_refutes_at_once),
 		cmocka_unit_test(renewed_certificate_is_gossiped_in_a_newer_claim),
-		cmocka_unit_test(member_that_rejects_the_certificate_is_not_accused),
 		cmocka_unit_test(forged_accusation_of_us_raises_nothing),
 		cmocka_unit_test(lost_disk_is_made_good_by_what_others_remember),
 		cmocka_unit_test(second_member_with_our_key_is_reported),

@@ -15,8 +15,9 @@ static void releases_compare_as_numbers(void **state)
 
 static void only_a_known_release_before_the_previous_one_is_too_old(void **state)
 {
-	const char *const accepted[] = { "0.4.0+1a2b3c4d", version_full, "0.10.0", "1.0.0",
-					 NULL,             "",           "0.3",    "x.3.0" };
+	const char *const accepted[] = {
+		"0.4.0+1a2b3c4d", version_full, "0.10.0", "1.0.0", NULL, "", "0.3", "x.3.0"
+	};
 
 	(void)state;
 	assert_true(release_is_too_old("0.1.0"));

@@ -92,20 +92,16 @@ static void bad_content_outlasts_a_gtm_that_drops_the_field(void **state)
 	assert_int_equal(second.all[0].bad_content_number, 1000);
 }
 
-static void a_deadline_outlasts_an_older_gtm_but_not_the_drain(void **state)
+static void a_deadline_reaches_another_gtm_and_ends_with_the_drain(void **state)
 {
 	(void)state;
-	static struct overrides first, older, second;
+	static struct overrides first, second;
 	const struct steer_time at = { .wall_ms = 1000 };
 	const struct region_override drain = { "dublin", .kind = OVERRIDE_DRAIN, .duration_s = 60,
 					       .deadline_s = 30 };
 
 	assert_int_equal(overrides_add(&first, &drain, at), 0);
-	merge_from(&older, &first);
-	older.all[0].deadline_s = 0;
-	merge_from(&second, &older);
 	merge_from(&second, &first);
-	merge_from(&second, &older);
 	assert_false(override_is_past_deadline(second.all, mono_add_ms(at.now, 29000)));
 	assert_true(override_is_past_deadline(second.all, mono_add_ms(at.now, 30000)));
 	assert_false(override_is_past_deadline(second.all, mono_add_ms(at.now, 60000)));
@@ -182,7 +178,7 @@ int main(void)
 		cmocka_unit_test(a_drain_ramps_there_ends_by_itself_and_ramps_back),
 		cmocka_unit_test(the_later_order_holds_whatever_the_clocks_say),
 		cmocka_unit_test(up_is_up_and_what_was_taken_out_stays_out_when_all_fail),
-		cmocka_unit_test(a_deadline_outlasts_an_older_gtm_but_not_the_drain),
+		cmocka_unit_test(a_deadline_reaches_another_gtm_and_ends_with_the_drain),
 		cmocka_unit_test(as_many_as_there_may_be_fit_a_note),
 		cmocka_unit_test(bad_content_outlasts_a_gtm_that_drops_the_field),
 		cmocka_unit_test(up_and_failing_open_answer_no_dead_edge_beside_a_live_one),
