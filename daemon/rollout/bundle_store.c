@@ -87,9 +87,9 @@ static int sync_tree(const char *dir)
 static int save_bundle(const char *state_dir, const struct bundle_id *id,
 		       const struct bundle *bundle, struct span bytes)
 {
-	const struct state_file file = { .format = state_plain.format,
-					 .mode = 0600,
-					 .no_retry = true };
+	const struct state_file file = {
+		.format = state_plain.format, .mode = 0600, .no_retry = true, .is_shared = true
+	};
 	char dir[SMALL_FILE_PATH_MAX], path[SMALL_FILE_PATH_MAX];
 	int r = bundle_store_files_dir(state_dir, id, dir);
 
@@ -234,24 +234,6 @@ bool bundle_store_identify(const char *state_dir, const char *files_dir, struct 
 	return true;
 }
 
-int bundle_store_load_log(const char *state_dir, struct rollout_log *log, char *reterr)
-{
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf bytes;
-
-	buf_init(&bytes, ROLLOUT_LOG_MAX_BYTES);
-	int r = store_path(state_dir, "log", NULL, path);
-	if (r == 0)
-		r = state_file_load(&state_plain, path, &bytes);
-	if (r < 0) {
-		snprintf(reterr, ROLLOUT_ERROR_MAX, "%s", err_text(r));
-		return r == -ENOENT ? 0 : err_pass(r);
-	}
-	(void)rollout_log_merge(log, &(struct rollout_context){ .now = MONO_ZERO },
-				buf_span(&bytes), reterr);
-	return reterr[0] ? err_new(-EINVAL) : 0;
-}
-
 int bundle_store_save_log(const char *state_dir, const struct rollout_log *log)
 {
 	char path[SMALL_FILE_PATH_MAX];
@@ -263,7 +245,7 @@ int bundle_store_save_log(const char *state_dir, const struct rollout_log *log)
 		r = make_parent_dirs(path, strlen(state_dir), 0700);
 	if (r == 0)
 		r = rollout_log_pack(log, SPAN_NONE, MONO_NEVER, &bytes);
-	if (r == 0 && !state_file_has(path, buf_span(&bytes)))
+	if (r == 0)
 		r = state_file_save(&state_plain, path, buf_span(&bytes));
 	return err_pass(r);
 }

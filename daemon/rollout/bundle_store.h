@@ -37,9 +37,7 @@ int bundle_store_set_current(const char *state_dir, const struct bundle_id *id);
 /* Identifies the bundle whose files are in `files_dir`. False: NULL, or not in the store. */
 bool bundle_store_identify(const char *state_dir, const char *files_dir, struct bundle_id *ret_id);
 
-/* Merges the saved log, if any. Errors: -EINVAL with `reterr`, -FORMAT_ENEWER, those of the disk.
- */
-int bundle_store_load_log(const char *state_dir, struct rollout_log *log, char *reterr);
+/* For meridianctl, before the member starts. Errors: those of the disk. */
 int bundle_store_save_log(const char *state_dir, const struct rollout_log *log);
 
 /* Runs bundle_store_add() on a thread pool. Control thread only. */

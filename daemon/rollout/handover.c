@@ -14,12 +14,9 @@
 enum { HANDOVER_MAX_BYTES = 64 << 20 };
 
 static const char handover_name[] = "rollout/handover";
+
 /* After a failed save, members wait for the next status, and a coordinator's rollout is abandoned.
  */
-static const struct state_file handover_file = {
-	.format = &format_json, .mode = 0600, .no_sync = true, .no_retry = true
-};
-
 void handover_save(struct rollout *rollout)
 {
 	const struct rollout_entry *active =
@@ -28,7 +25,7 @@ void handover_save(struct rollout *rollout)
 
 	if (small_file_path(rollout->env->state_dir, handover_name, path) < 0)
 		return;
-	(void)state_file_remove(&handover_file, path);
+	(void)state_file_remove(&state_json_message, path);
 	if (!active)
 		return;
 	const struct coordinator *coordinator = rollout->coordinator;
@@ -42,7 +39,7 @@ void handover_save(struct rollout *rollout)
 		is_own ? coordinator_export(coordinator) : NULL);
 
 	rollout->is_handed_over =
-		root && state_file_save_json(&handover_file, path, root) == 0 && is_own;
+		root && state_file_save_json(&state_json_message, path, root) == 0 && is_own;
 }
 
 bool handover_revoke(struct rollout *rollout)
@@ -65,7 +62,7 @@ void handover_resume(struct rollout *rollout)
 
 	buf_init(&text, HANDOVER_MAX_BYTES);
 	if (small_file_path(rollout->env->state_dir, handover_name, path) < 0 ||
-	    state_file_load(&handover_file, path, &text) < 0 || disk_unlink(path) < 0 ||
+	    state_file_load(&state_json_message, path, &text) < 0 || disk_unlink(path) < 0 ||
 	    !rollout->env->is_upgrade)
 		return;
 	CLEANUP(json_drop) json_t *root = json_from(buf_span(&text), text.len, why, sizeof(why));

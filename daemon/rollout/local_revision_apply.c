@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
 #include "core/log/log.h"
+#include "core/state/state_file.h"
 #include "daemon/feature/feature_hooks.h"
 #include "daemon/rollout/check_runner.h"
 #include "daemon/rollout/health_history.h"
@@ -385,8 +386,8 @@ static void save_as_last_good(struct rollout *rollout)
 	struct local_revision *local = &rollout->local;
 
 	/* With an older log, the next process would go back to that log's head. */
-	if (bundle_id_equal(&local->saved, &local->running) ||
-	    rollout->saved_digest != rollout_log_digest(&rollout->log) ||
+	if (bundle_id_equal(&local->saved, &local->running) || !state_dir_is_owned() ||
+	    !rollout_has_saved_log(rollout) ||
 	    mono_before(rollout_now(rollout), local->save_retry_at))
 		return;
 	int r = bundle_store_set_current(rollout->env->state_dir, &local->running);
@@ -503,7 +504,7 @@ void local_revision_step(struct rollout *rollout)
 		mark_provisional(rollout, false);
 	if (active && is_active_ready && local->result == RESULT_PENDING) {
 		start_local_reload(rollout, &active->revision, on_revision_checked);
-	} else if (!active && !lacks_head && local->needs_prune) {
+	} else if (!active && !lacks_head && local->needs_prune && state_dir_is_owned()) {
 		local->needs_prune = false;
 		local->is_busy = true;
 		bundle_job_prune(rollout, on_store_pruned);

@@ -7,6 +7,7 @@
 
 #include "core/base/error.h"
 #include "core/log/log.h"
+#include "core/state/saved_state.h"
 #include "daemon/feature/feature_hooks.h"
 #include "daemon/rollout/check_runner.h"
 #include "daemon/rollout/health_history.h"
@@ -103,25 +104,62 @@ static void report_abandoned(struct rollout *rollout, const struct rollout_entry
 	rollout->last_active = active ? active->revision.id : 0;
 }
 
+/* ---- the saved log ---- */
+
+static bool encode_rollout_log(void *log, struct buf *out)
+{
+	out->failed |= rollout_log_pack(log, SPAN_NONE, MONO_NEVER, out) < 0;
+	return true;
+}
+
+static int decode_rollout_log(void *log, struct span bytes)
+{
+	char error[ROLLOUT_ERROR_MAX];
+
+	(void)rollout_log_merge(log, &(struct rollout_context){ .now = MONO_ZERO }, bytes, error);
+	return error[0] ? err_new(-EBADMSG) : 0;
+}
+
+/* It does not merge: a saved status has no lease, so reading one later would end a trial. */
+static struct saved_state rollout_log_file = {
+	.name = "rollout/log",
+	.place = SAVED_IN_STATE,
+	.file = &state_plain,
+	.max_bytes = ROLLOUT_LOG_MAX_BYTES,
+	.encode = encode_rollout_log,
+	.decode = decode_rollout_log,
+	.unread = { LOG_LEVEL_WARN, "rollout.log_unusable",
+		    "cannot read the saved rollout log; this member gets it from the others" },
+	.unsaved = { LOG_LEVEL_WARN, "rollout.log_unsaved",
+		     "cannot save the rollout log; after a restart, this member gets it from the "
+		     "others" },
+};
+
+bool rollout_has_saved_log(const struct rollout *rollout)
+{
+	return rollout->saved_digest == rollout_log_digest(&rollout->log) &&
+	       !saved_state_is_unsaved(&rollout_log_file);
+}
+
+/* It waits for the disk, because the next process must know of a trial that crashes this one. */
 static void save_changed_log(struct rollout *rollout)
 {
-	uint64_t digest = rollout_log_digest(&rollout->log);
+	char path[SMALL_FILE_PATH_MAX];
 
-	if (digest == rollout->saved_digest)
+	if (rollout_has_saved_log(rollout))
 		return;
 	report_conflicts(rollout);
-	if (mono_before(rollout_now(rollout), rollout->save_retry_at))
+	if (!state_dir_is_owned() || mono_before(rollout_now(rollout), rollout->save_retry_at))
 		return;
-	int r = bundle_store_save_log(rollout->env->state_dir, &rollout->log);
-	if (r == 0) {
-		rollout->saved_digest = digest;
-		return;
-	}
-	rollout->save_retry_at = mono_add_ms(rollout_now(rollout), ROLLOUT_RETRY_MS);
-	LOG_WARN("rollout.log_unsaved", kv_str("directory", rollout->env->state_dir), kv_err(r),
-		 kv_str("msg", "cannot save the rollout log; after a restart, this member "
-			       "gets it from the others"));
+	/* If this fails, so does the save. */
+	if (saved_path(rollout_log_file.place, rollout_log_file.name, path) == 0)
+		(void)make_parent_dirs(path, strlen(rollout->env->state_dir), 0700);
+	rollout->saved_digest = rollout_log_digest(&rollout->log);
+	if (saved_state_commit(&rollout_log_file) < 0)
+		rollout->save_retry_at = mono_add_ms(rollout_now(rollout), ROLLOUT_RETRY_MS);
 }
+
+/* ---- metrics and problems ---- */
 
 enum { GAUGE_REVISION, GAUGE_ACTIVE, GAUGE_LAST, GAUGE_CONFLICTS, N_GAUGES };
 /* clang-format off */
@@ -205,7 +243,7 @@ static void on_rollout_timer(void *arg)
 	loop_timer_set(&rollout->timer, mono_add_ms(rollout_now(rollout), STEP_MS));
 	if (!view)
 		return;
-	bool is_upgrading = rollout->env->has_successor(rollout->env);
+	bool is_upgrading = state_dir_phase() == STATE_DIR_OFFERED;
 	if (!is_upgrading)
 		(void)handover_revoke(rollout);
 	if (rollout->coordinator && !is_upgrading)
@@ -230,14 +268,9 @@ static void on_rollout_event(void *arg)
 static int rollout_joined(void *arg)
 {
 	struct rollout *rollout = arg;
-	char error[ROLLOUT_ERROR_MAX];
 
 	rollout_log_init(&rollout->log, cluster_ca_public(*rollout->env->cluster));
-	if (bundle_store_load_log(rollout->env->state_dir, &rollout->log, error) < 0)
-		LOG_WARN("rollout.log_unusable", kv_str("directory", rollout->env->state_dir),
-			 kv_str("reason", error),
-			 kv_str("msg", "cannot read the saved rollout log; this member gets it "
-				       "from the others"));
+	(void)saved_state_open(&rollout_log_file, &rollout->log);
 	rollout->is_joined = true;
 	rollout->saved_digest = rollout_log_digest(&rollout->log);
 	rollout->catching_up_since = rollout_now(rollout);
@@ -253,7 +286,7 @@ static void rollout_save(void *arg)
 {
 	struct rollout *rollout = arg;
 
-	if (!rollout->is_joined || !rollout->env->has_successor(rollout->env))
+	if (!rollout->is_joined || state_dir_phase() != STATE_DIR_OFFERED)
 		return;
 	if (handover_revoke(rollout) && rollout->coordinator)
 		coordinator_prepare_upgrade(rollout->coordinator);
@@ -279,6 +312,7 @@ static void rollout_close(void *arg)
 	replication_free(rollout->replication);
 	health_history_free(rollout->history);
 	check_runner_free(rollout->checks);
+	saved_state_close(&rollout_log_file);
 	*rollout->env->rollout_log = NULL;
 	rollout_log_fini(&rollout->log);
 	json_decref(rollout->local.report);

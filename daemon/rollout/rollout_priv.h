@@ -90,6 +90,7 @@ static inline enum member_role rollout_member_role(const struct view_member *mem
 
 /* rollout.c */
 void rollout_step_soon(struct rollout *rollout);
+bool rollout_has_saved_log(const struct rollout *rollout); /* in its present state */
 static inline mono_t rollout_now(const struct rollout *rollout)
 {
 	return loop_now(rollout->env->loop);

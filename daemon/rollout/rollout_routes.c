@@ -9,6 +9,7 @@
 
 #include "cluster/rollout/stage_summary.h"
 #include "core/base/error.h"
+#include "core/state/state_file.h"
 #include "daemon/rollout/log_bundle_replication.h"
 #include "daemon/rollout/rollout_priv.h"
 
@@ -240,7 +241,7 @@ static uint64_t query_revision_id(const struct admin_request *request)
 
 static bool check_no_upgrade(const struct rollout *rollout, struct admin_request *request)
 {
-	return !(rollout->is_handed_over || rollout->env->has_successor(rollout->env)) ||
+	return !(rollout->is_handed_over || state_dir_phase() == STATE_DIR_OFFERED) ||
 	       refuse_request(request, 503, "a binary upgrade of %s is in progress; try again",
 			      rollout->env->node->name);
 }

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "core/state/state_file.h"
 #include "tests/unit/cluster/rollout/signer_fixture.h"
 
 static char error[ROLLOUT_ERROR_MAX];
@@ -88,6 +89,19 @@ static void current_links_to_the_files_and_pruning_keeps_them(void **state)
 	assert_false(bundle_store_identify(dir, files_dir, &found));
 }
 
+/* Returns the number of entries that were accepted. */
+static size_t load_log(struct rollout_log *log)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, ROLLOUT_LOG_MAX_BYTES);
+	assert_int_equal(small_file_path(dir, "rollout/log", path), 0);
+	assert_int_equal(state_file_load(&state_plain, path, &bytes), 0);
+	return rollout_log_merge(log, &(struct rollout_context){ .now = MONO_ZERO },
+				 buf_span(&bytes), error);
+}
+
 static void a_saved_log_has_no_lease_and_is_verified_when_loaded(void **state)
 {
 	struct signers signers = fixture_signers(1);
@@ -96,15 +110,15 @@ static void a_saved_log_has_no_lease_and_is_verified_when_loaded(void **state)
 	(void)state;
 	rollout_log_init(&saved, signers.operator_key.ca_public);
 	rollout_log_init(&loaded, signers.operator_key.ca_public);
-	assert_int_equal(bundle_store_load_log(dir, &loaded, error), 0);
 	fixture_add(&saved, &signers, (struct revision){ .number = 1 }, 1, ROLLOUT_CANARY);
 	assert_int_equal(bundle_store_save_log(dir, &saved), 0);
-	assert_int_equal(bundle_store_load_log(dir, &loaded, error), 0);
+	assert_int_equal(load_log(&loaded), 1);
 	assert_int_equal(rollout_log_digest(&loaded), rollout_log_digest(&saved));
 	assert_null(rollout_log_active(&loaded, MONO_ZERO));
 	rollout_log_fini(&loaded);
 	loaded.ca_public[0] ^= 1;
-	assert_int_equal(bundle_store_load_log(dir, &loaded, error), -EINVAL);
+	assert_int_equal(load_log(&loaded), 0);
+	assert_non_null(strstr(error, "another CA"));
 	assert_int_equal(loaded.n_entries, 0);
 	rollout_log_fini(&saved);
 	fixture_signers_fini(&signers);
