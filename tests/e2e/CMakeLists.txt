@@ -39,13 +39,10 @@ set(slow
 set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
 	outage_origins platforms primary/patroni robustness/mutants scale soak)
-# compat/ and `package` run against each release, except for these.
-set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication compat/rollouts_and_tokens
-	compat/primary_setting compat/upgrade_check compat/probe_header)
-set(not_0.2.0 compat/signed_requests compat/upgrade_check compat/probe_header)
-set(not_0.3.0 compat/signed_requests compat/upgrade_check)
-set(not_0.4.0 compat/signed_requests compat/drain_deadline compat/drill_keep_alive compat/endpoint_drain
-	compat/primary_setting compat/probe_header compat/readiness compat/top_tail)
+# compat/ and `package` run against the previous release. Only these run against the earlier ones.
+set(with_0.1.0 compat/stored_acme compat/stored_cache compat/stored_cluster compat/stored_dns compat/stored_edge)
+set(with_0.2.0 ${with_0.1.0} compat/stored_rollouts)
+set(with_0.3.0 ${with_0.2.0} compat/too_old)
 # These download packages. All others run in a network namespace that has only loopback.
 set(needs_network delivery helm helm_values kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
@@ -59,8 +56,8 @@ set(longest
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
-foreach(part IN LISTS main release_first release_only release_too release_later slow serial not_0.1.0 not_0.2.0
-		not_0.3.0 not_0.4.0 quiet needs_network cpu_heavy longest)
+foreach(part IN LISTS main release_first release_only release_too release_later slow serial with_0.3.0 quiet
+		needs_network cpu_heavy longest)
 	if(NOT part IN_LIST parts)
 		message(FATAL_ERROR "tests/e2e/CMakeLists.txt lists ${part}, but there is no such test file")
 	endif()
@@ -100,7 +97,7 @@ foreach(part ${parts})
 	if(part MATCHES "^(compat/|package$)")
 		foreach(release 0.1.0 0.2.0 0.3.0 0.4.0)
 			set(tree ${CMAKE_SOURCE_DIR}/build/released/${release})
-			if(NOT part IN_LIST not_${release})
+			if(part IN_LIST with_${release} OR (release STREQUAL 0.4.0 AND NOT part STREQUAL compat/too_old))
 				meridian_e2e_test(${part} .${release} compat-${release} MERIDIAN_RELEASED_VERSION=${release}
 					MERIDIAN_RELEASED_BIN=${tree}/bin MERIDIAN_RELEASED_SOURCE=${tree}/source)
 			endif()

@@ -14,7 +14,7 @@ from program import Program
 from quic_edge import QuicEdge
 from test_change import DnsOverTcp, DnsOverUdp
 from test_http3_lifecycle import upgrade_during_transfers
-from versions import CURRENT, RELEASED, ReleasedCluster, is_hit, only_if, since
+from versions import CURRENT, RELEASED, ReleasedCluster, is_hit
 from wait import until
 
 
@@ -96,7 +96,6 @@ def test_no_request_is_lost(cluster, upgrade, order):
         assert is_hit(cluster.get(edge, "/cached/page"))
 
 
-@only_if(since("0.2.0"))
 def test_the_new_edge_forwards_quic_packets_to_the_released_one(tmp_path):
     edge = QuicEdge(tmp_path, workers=2, timeouts={"drain": "2m"})
     RELEASED.assign(edge.program)

@@ -10,7 +10,7 @@ import yaml
 
 from ports import free_port
 from program import NotReady
-from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, only_if, since, stop
+from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, stop
 
 USAGE = 64
 RESTART = 79  # operations/test_rolling_restart.py checks it
@@ -62,7 +62,7 @@ def test_every_subcommand_accepts_its_options(tmp_path):
     lines = [line for usage in manual_entries("COMMANDS") for line in expand(usage)]
     lines += [f"status {option}" for entry in manual_entries("OPTIONS") for option in entry.split(", ")
               if not option.endswith("FILE")]
-    assert len(lines) >= (130 if since("0.2.0") else 90)
+    assert len(lines) >= 130
     released = {line: exit_code(RELEASED, line, tmp_path) for line in lines}
     assert [line for line, code in released.items() if code == USAGE] == []
     assert {line: exit_code(CURRENT, line, tmp_path) for line in lines} == released | {"pool save": USAGE}  # removed in 0.5.0
@@ -89,14 +89,13 @@ def test_daemon_options_and_exit_codes(cluster, program, tmp_path):
     cases = [(["--check", member.path], 0), (["--reload", member.path], 0), (["--print-config-help"], 0),
              (["--version"], 0), (["--help"], 0), (["-h"], 0), (["--lost"], USAGE), ([], USAGE),
              (["--check", tmp_path / "invalid.yaml"], 78), (["--ready-fd", "1", tmp_path / "invalid.yaml"], 78)]
-    if program == EDGE and since("0.2.0"):
+    if program == EDGE:
         cases += [(["--check", "--from", "127.0.0.1:8080", "--to", ":8000"], 0), (["--from", "127.0.0.1:8080"], USAGE),
                   (["--print-config", "--from", "www.meridian.example", "--to", ":8000", "--user", "nobody",
                     "--state-directory", tmp_path / "state", "--agree-to-terms", "--acme-contact", "ana@meridian.example",
                     "--acme-directory", "https://127.0.0.1:1/", "--acme-directory-ca", cluster.authority.ca,
                     "--acme-roots", cluster.authority.ca, "--acme-http-port", "8080"], 0)]
-    if since("0.3.0"):
-        cases += [(["--check", "--strict", member.path], 0)]
+    cases += [(["--check", "--strict", member.path], 0)]
     options = set(re.findall(r"--[a-z-]+", RELEASED.run(program, "--help").stdout))
     assert len(options) >= 5 and options <= {word for words, _ in cases for word in words}
     CURRENT.start(member)
@@ -113,7 +112,7 @@ def test_daemon_options_and_exit_codes(cluster, program, tmp_path):
             assert member.process.returncode == code
             codes.add(code)
     page = (RELEASED.source / f"docs/man/{program}.8").read_text()
-    assert codes | ({RESTART} if since("0.4.0") else set()) == set(map(int, re.findall(r"^\.It (\d+)$", page, re.M)))
+    assert codes | {RESTART} == set(map(int, re.findall(r"^\.It (\d+)$", page, re.M)))
 
 
 def test_exit_codes_of_meridianctl(cluster, tmp_path):
@@ -144,17 +143,10 @@ def test_connection_options_and_their_environment_variables(cluster, tmp_path):
     common = {"admin": f"https://{address}", "ca": str(cluster.authority.ca)}
     cases = [(common, 77), (common | {"token-file": str(token)}, 0), (common | client, 0),
              (common | client | {"at": edge.name}, 0), (common | client | {"at": "no-such-member"}, 69)]
-    if since("0.2.0"):
-        cases.append((common | {"operator-key": str(cluster.keys / "operator.key")}, 0))
+    cases.append((common | {"operator-key": str(cluster.keys / "operator.key")}, 0))
     assert {name for options, _ in cases for name in options} == set(variables)
     for options, code in cases:
         done = CURRENT.run(CTL, "audit", *(f"--{name}={value}" for name, value in options.items()))
         assert done.returncode == code, (options, done.stderr)
         done = CURRENT.run(CTL, "audit", **{variables[name]: value for name, value in options.items()})
         assert done.returncode == code, (options, done.stderr)
-
-
-@only_if(not since("0.3.0"))
-def test_zone_compare_says_that_the_gtm_is_too_old(cluster):
-    gtm = RELEASED.start(cluster.gtms["gtm-1"])
-    assert "0.3.0 or later" in CURRENT.ctl(gtm, "zone", "compare", "meridian.example", "--with", cluster.dns(gtm.name), status=1)

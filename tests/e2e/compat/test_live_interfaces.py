@@ -17,7 +17,7 @@ from issuer import Issuer
 from name_server import NameServer
 from origin import plain
 from ports import free_port
-from versions import CURRENT, RELEASED, ReleasedCluster, Version, admin, admin_json, since
+from versions import CURRENT, RELEASED, ReleasedCluster, Version, admin, admin_json
 from wait import until
 
 PAGES = {"eu-west-1": ["/status", "/pools", "/drain", "/purge?number=1", "/certificates", "/config", "/keyring",
@@ -27,11 +27,10 @@ PAGES = {"eu-west-1": ["/status", "/pools", "/drain", "/purge?number=1", "/certi
 COMMANDS = ["status", "top --count 1", f"explain {WWW} --client {CLIENTS['eu-west']}", "override", "drain list",
             "pool list", "drill list", "config show", "config check", "config diff", "audit", "dnssec", "keyring"]
 GTM_COMMANDS = []
-if since("0.2.0"):
-    PAGES["eu-west-1"] += ["/rollout", "/rollout/health", "/drill/settings", "/config?standard_names=1"]
-    PAGES["gtm-1"] += ["/rollout?history=1", "/tokens", "/zones", f"/records?zone={ZONE_NAME}", "/drill/settings",
-                       f"/explain?name={WWW}&resolver=193.1.0.1"]
-    GTM_COMMANDS += ["rollout status", "rollout history", "token list", "zone status", f"record list {ZONE_NAME}"]
+PAGES["eu-west-1"] += ["/rollout", "/rollout/health", "/drill/settings", "/config?standard_names=1"]
+PAGES["gtm-1"] += ["/rollout?history=1", "/tokens", "/zones", f"/records?zone={ZONE_NAME}", "/drill/settings",
+                   f"/explain?name={WWW}&resolver=193.1.0.1"]
+GTM_COMMANDS += ["rollout status", "rollout history", "token list", "zone status", f"record list {ZONE_NAME}"]
 # Below these paths, keys are data or depend on timing.
 VARIABLE = re.compile(r"\.(events\[\]\.(fields\.|times)|sources\.|warnings\[|errors\.|steering\.events\[|visits\.\w+\.regions\.)")
 JSON_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
@@ -84,11 +83,9 @@ class Site(ReleasedCluster):
         self.edge.config["listeners"][1]["tls"]["certificates"].append({"acme": "web"})
         self.origins["eu-west-origin-1"].answers["/cached/page"] = plain("page", Cache_Control="max-age=3600")
         self.resolver = NameServer(ttl=3600)
-        if since("0.2.0"):
-            self.enable_features_of_0_2_0()
-        if since("0.4.0"):
-            self.edge.config["services"].append({"name": "writes", "hosts": [f"writes.{WWW}"], "routes": [{"proxy": "app"}],
-                                                 "primary": {"pool": "app", "path": "/primary"}})
+        self.enable_features_of_0_2_0()
+        self.edge.config["services"].append({"name": "writes", "hosts": [f"writes.{WWW}"], "routes": [{"proxy": "app"}],
+                                             "primary": {"pool": "app", "path": "/primary"}})
 
     def enable_features_of_0_2_0(self) -> None:
         self.edge.config["listeners"][1]["http3"] = True
@@ -129,8 +126,7 @@ class Site(ReleasedCluster):
     def play(self) -> None:
         self.start().settle()
         self.outputs = {"drill run": self.run_drill(self.version)}
-        if since("0.2.0"):
-            self.use_features_of_0_2_0()
+        self.use_features_of_0_2_0()
         self.make_traffic()
         for member, line in ((self.edge, "purge --tag news --wait"), (self.edge, "pool add spare 127.0.0.1:1"),
                              (self.edge, "drain origin spare 127.0.0.1:1 --for 1h --reason disk"),

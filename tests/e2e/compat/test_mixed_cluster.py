@@ -9,7 +9,7 @@ from cluster import CLIENTS, WWW
 from origin import plain
 from ports import free_port
 from program import Program
-from versions import CURRENT, EDGE, RELEASED, ReleasedCluster, Version, admin_json, is_hit, only_if, since
+from versions import CURRENT, EDGE, RELEASED, ReleasedCluster, Version, admin_json, is_hit
 from wait import until
 
 
@@ -67,17 +67,15 @@ def test_released_members_can_be_told_from_current_ones(cluster):
         for name, build in builds.items():
             assert re.search(rf"^{name} .* {re.escape(build)}( |$)", table, re.M), table
     seen = cluster.members_seen_by(new.gtm)
-    assert {name for name in seen if "commit" in seen[name]} == (set(builds) if since("0.3.0") else {new.edge.name, new.gtm.name})
+    assert {name for name in seen if "commit" in seen[name]} == set(builds)
 
 
-@only_if(since("0.2.0"))
 def test_both_versions_measure_and_share_the_latency_between_regions(cluster):
     for side in cluster.settle().sides:
         until(lambda: all(cluster.members_seen_by(side.gtm)[name]["region_rtt_ms"] for name in cluster.edges),
               f"{side.gtm.name} has the measurements of both edges", 90, 0.3)
 
 
-@only_if(since("0.2.0"))
 def test_a_signed_change_passes_through_the_other_edge(cluster, sides):
     """Without an operator key, only a GTM forwards a drain."""
     one, other = sides
@@ -88,7 +86,6 @@ def test_a_signed_change_passes_through_the_other_edge(cluster, sides):
     assert "operator alice" in one.version.json(other.edge, "audit")["changes"][-1]["who"]
 
 
-@only_if(since("0.3.0"))  # rescue waits for the geofences, which earlier GTMs do not publish
 def test_failed_origins_cause_failover_and_rescue(cluster, sides):
     one, other = sides
     origin, rescuer = (cluster.origins[f"{side.region}-origin-1"] for side in sides)
@@ -104,15 +101,7 @@ def test_failed_origins_cause_failover_and_rescue(cluster, sides):
     wait_for_steering(cluster, one, one)
 
 
-@only_if(not since("0.3.0"))
-def test_bad_content_is_refused_where_a_released_member_would_ignore_it(cluster):
-    old, new = cluster.settle().sides
-    for member, words in ((old.edge, ["edge"]), (old.gtm, ["region", new.region]), (new.gtm, ["region", old.region])):
-        assert "nothing was drained" in CURRENT.ctl(member, "drain", *words, "--bad-content", status=1)
-    assert not RELEASED.json(old.edge, "drain", "list")["drains"]
-
-
-def test_origin_offload_covers_only_the_edges_that_report_it(cluster):
+def test_both_gtms_read_the_traffic_of_both_edges(cluster):
     old, new = cluster.settle().sides
 
     def regions(side: Side) -> dict | None:
@@ -124,7 +113,7 @@ def test_origin_offload_covers_only_the_edges_that_report_it(cluster):
 
     until(lambda: regions(old), "the released GTM reads both reports")
     found = until(lambda: regions(new), "the current GTM reads both reports")
-    assert (found[old.region]["offload_ratio"] is not None) == since("0.3.0") and found[new.region]["offload_ratio"] > 0
+    assert found[old.region]["offload_ratio"] > 0 and found[new.region]["offload_ratio"] > 0
 
 
 def test_a_purge_reaches_the_other_edge(cluster, sides):
@@ -159,8 +148,7 @@ def test_a_gtm_drains_the_other_edge(cluster, sides):
 
 def test_meridianctl_operates_the_other_daemons(cluster, sides):
     one, other = sides
-    has_all = one.version is CURRENT or since("0.2.0")
-    common = [("status", other.region), ("status --all" if has_all else "status", other.edge.name),
+    common = [("status", other.region), ("status --all", other.edge.name),
               ("top --count 1", other.region), ("events --all", other.gtm.name),
               (f"explain {WWW} --client {CLIENTS[one.region]}", one.region), ("config show", "keyring"),
               ("config check", ""), ("config diff", ""), ("config apply", ""), ("audit", "/config/apply"),

@@ -1,17 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Before release 0.3.0, an edge owns no cache keys and relays no purges, and a GTM does not publish its geofences."""
+"""Released and current edges share a cache, although only current ones send and check the scope of a response."""
 import pytest
 
 from cache_origin import ok
 from owner_site import Owning
 from share_site import Sharing
 from test_purge_upgrade import Site, finish
-from versions import CURRENT, RELEASED, only_if, since, stop
+from versions import RELEASED, stop
 
 EU, NEW, OLD, SHIELD = "eu-west-1", "us-east-1", "us-east-2", "us-east"
 
 
-@only_if(since("0.3.0"))
 def test_both_versions_own_keys(tmp_path):
     site = Owning(tmp_path, {"eu-west": 1, SHIELD: 2}, {"shield": SHIELD})
     RELEASED.assign(site.gtms["gtm-1"])
@@ -26,32 +25,6 @@ def test_both_versions_own_keys(tmp_path):
         site.stop()
 
 
-@only_if(not since("0.3.0"))
-def test_sharing_begins_as_members_are_upgraded(tmp_path):
-    site = Owning(tmp_path, {"eu-west": 1, SHIELD: 2}, {"shield": SHIELD})
-    gtm, old = RELEASED.assign(site.gtms["gtm-1"]), RELEASED.assign(site.edges[OLD])
-    del site.route(OLD)["cache"]["shield"]
-    try:
-        site.start().settle()
-        site.lists(SHIELD, [NEW], NEW)
-        site.reports("the geofences are not known", EU)
-        assert set(site.placement(EU)) == {EU}
-
-        stop(gtm)
-        assert set(site.placement(EU)) == {EU}
-        CURRENT.start(gtm)
-        site.lists(SHIELD, [NEW], EU)
-        site.spread(EU, [NEW])
-
-        stop(old)
-        site.route(OLD)["cache"]["shield"] = SHIELD
-        CURRENT.start(old)
-        site.spread(EU, [NEW, OLD])
-    finally:
-        site.stop()
-
-
-@only_if(since("0.3.0"))
 @pytest.mark.parametrize("old", [EU, NEW], ids=["asker", "owner"])
 def test_a_range_is_correct_between_releases(tmp_path, old):
     site, data = Sharing(tmp_path, {"eu-west": 1, SHIELD: 1}, {"shield": SHIELD}), bytes(range(251)) * 12000
@@ -68,7 +41,6 @@ def test_a_range_is_correct_between_releases(tmp_path, old):
         site.stop()
 
 
-@only_if(since("0.2.0"))
 def test_the_old_process_of_a_downgrade_serves_no_purged_response(tmp_path):
     site = Site(tmp_path, cache={})
     try:

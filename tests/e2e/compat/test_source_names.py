@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from versions import CURRENT, RELEASED, Version, only_if, since
+from versions import CURRENT, RELEASED, Version
 
 REMOVED_IN_0_5_0 = {"zone.unsteered"}  # its configuration is refused
 
@@ -68,7 +68,6 @@ def test_every_released_name_is_in_the_source(released, current, minimum, exampl
     assert names - current(text.replace(f'"{example}"', f'"renamed" /* "{example}" */')) == {example}
 
 
-@only_if(since("0.2.0"))
 def test_every_documented_log_event_is_still_documented():
     """The page is generated from the source, and includes the events that helper functions log."""
     released, current = (set(re.findall(r"^\| `(\S+)` \|", (version.source / "docs/reference/log-events.md").read_text(), re.M))

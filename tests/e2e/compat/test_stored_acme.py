@@ -6,7 +6,7 @@ import pytest
 
 from acme_site import AcmeCluster, host_of
 from cluster import ZONE_NAME
-from versions import CURRENT, RELEASED, stop
+from versions import CURRENT, RELEASED, only_previous_release, stop
 from wait import until
 
 HOST = host_of("eu-west-1")
@@ -50,6 +50,7 @@ def test_certificate_account_and_retry_delay_are_kept(cluster):
     assert totals(cluster) == (accounts, orders + 1), "only the renewal is ordered, with the same account"
 
 
+@only_previous_release
 def test_certificates_travel_both_ways_and_a_released_edge_stores_the_account(cluster):
     edges = old, new = list(cluster.edges.values())
     RELEASED.start(cluster.want(old, CERTIFICATES[0]))

@@ -16,7 +16,7 @@ from primary import Primary
 from program import NotReady
 from signed_site import SignedSite, ask
 from update_site import UpdateSite, full, rcode
-from versions import CURRENT, RELEASE, RELEASED, Version, each_direction, only_if, since, stop
+from versions import CURRENT, RELEASE, RELEASED, Version, each_direction, only_if, only_previous_release, since, stop
 from wait import until
 
 QUESTIONS = [(ZONE, "DNSKEY"), (ZONE, "SOA"), (f"www.{ZONE}", "A"), (f"missing.{ZONE}", "A")]
@@ -110,7 +110,7 @@ def test_an_update_journal_is_replayed_and_continued(tmp_path, one, other):
         assert gtm.records("kept", "TXT") and gtm.records("appended")
 
 
-@only_if(since("0.2.0"))
+@only_previous_release
 @each_direction
 def test_updates_are_replicated_and_a_promotion_is_kept(tmp_path, one, other):
     with UpdateSite(tmp_path, 2) as site:
@@ -134,6 +134,19 @@ def test_updates_are_replicated_and_a_promotion_is_kept(tmp_path, one, other):
         one.start(second)
         assert second.replication()["role"] == "primary"
         assert len(other.json(second, "record", "list", ZONE, "--dynamic", "--type", "TXT")["records"]) == 450
+
+
+@only_if(since("0.2.0"))
+def test_a_promotion_is_kept(tmp_path):
+    with UpdateSite(tmp_path, 2) as site:
+        first, second = map(RELEASED.start, site.gtms)
+        second.add("before", "A", "192.0.2.1")
+        RELEASED.ctl(second, "zone", "promote", ZONE)
+        until(lambda: first.replication()["role"] == "follower", "the old primary follows")
+        stop(first, second)
+
+        assert CURRENT.start(second).replication()["role"] == "primary"
+        assert second.records("before") == ["192.0.2.1"]
 
 
 @only_if(RELEASE == "0.2.0")
@@ -187,7 +200,7 @@ def test_an_address_that_passed_a_probe_leaves_dns_when_it_fails(tmp_path):
         until(lambda: gtm.records("www") == [working], "the failed address is left out", 60, 0.2)
 
 
-@only_if(since("0.2.0"))
+@only_previous_release
 def test_the_meaning_of_updates_passes_through_a_released_gtm(tmp_path):
     with UpdateSite(tmp_path, 2) as site:
         new, old = CURRENT.start(site.gtms[0]), RELEASED.start(site.gtms[1])

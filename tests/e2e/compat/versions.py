@@ -37,6 +37,9 @@ def only_if(applies: bool):
     return mark
 
 
+only_previous_release = only_if(RELEASE == RELEASES[-1])  # for a test whose cluster runs both versions at once
+
+
 @dataclasses.dataclass(frozen=True)
 class Version:
     name: str

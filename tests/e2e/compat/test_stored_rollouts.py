@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Current members take over a cluster that the release built with join tokens and rollouts, and then share it with
-released members. Release 0.1.0 has neither feature.
+members of the previous release. Release 0.1.0 has neither feature.
 
 All released members stop before a current one starts. The tests share the cluster and run in order."""
 import json
@@ -12,7 +12,7 @@ import yaml
 from clients import admin_get, dig
 from cluster import LONG_PING_TIMEOUTS
 from program import Program, run_tool
-from versions import CTL, CURRENT, RELEASED, Version, each_direction, only_if, since, stop
+from versions import CTL, CURRENT, RELEASED, Version, each_direction, only_previous_release, stop
 from wait import until
 
 ADDRESS = {"gtm-1": "127.0.53.1", "gtm-2": "127.0.53.2", "alone": "127.0.53.3",
@@ -81,11 +81,6 @@ class Site:
             path.write_text(text.replace("MARK", mark) + "\n")
         return self.folder / "cluster"
 
-    def apply_checks(self) -> str:
-        directory = self.directory("checked")
-        (directory / "rollout.yaml").write_text("requests: [http://example.test/]\n")
-        return self.ctl(CURRENT, "rollout", "apply", directory, status=1)
-
     def kill_and_forget(self, version: Version, edge: Program) -> None:
         edge.kill()
         until(lambda: members_at("gtm-1")[edge.name]["state"] == "dead", "the GTM notices the crash", 90, 0.2)
@@ -118,7 +113,6 @@ def site(tmp_path_factory):
     edge, forgotten = (site.add(RELEASED, name, site.edge_token) for name in ("edge-1", "edge-2"))
     site.await_revision("second")
     site.ctl(RELEASED, "rollout", "plan", site.directory("planned"), "--out", site.folder / "plan")
-    site.refusal_of_checks = None if since("0.3.0") else site.apply_checks()
     site.history = page(gtm.name, "/rollout?history=1")["history"]
     site.tokens = json.loads(site.ctl(RELEASED, "token", "list", "--json"))["tokens"]
     stop(edge)
@@ -164,18 +158,14 @@ def test_tokens_keep_their_scope_and_revocation(site):
     assert "revoked" in site.join(CURRENT, "edge-3", site.revoked_token, status=FORBIDDEN)
 
 
+@only_previous_release
 def test_released_members_join_and_catch_up_through_a_current_gtm(site):
     site.add(RELEASED, "gtm-2", site.gtm_token)
     RELEASED.start(site.members["edge-2"])
     site.await_revision("first")
 
 
-@only_if(not since("0.4.0"))
-def test_a_plan_names_the_released_members_that_evaluate_less(site):
-    text = site.ctl(CURRENT, "rollout", "plan", site.directory("planned again"))
-    assert "older release" + (") [edge-2]" if since("0.3.0") else " [edge-2]") in text
-
-
+@only_previous_release
 @each_direction
 def test_waiting_for_a_stopped_rollout_ends_with_both_versions(site, one, other):
     site.ctl(other, "rollout", "apply", site.directory("stopped"), "--stage-wait", "1h", "--canary", "edge-2")
@@ -184,6 +174,7 @@ def test_waiting_for_a_stopped_rollout_ends_with_both_versions(site, one, other)
     until(lambda: {served_by(name) for name in site.running} == {"first"}, "all members are back", 60, 0.2)
 
 
+@only_previous_release
 @each_direction
 def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, other):
     gtm_of = {CURRENT: "gtm-1", RELEASED: "gtm-2"}
@@ -198,22 +189,17 @@ def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, oth
     until(has_no_drift, "both versions compute the same hashes", 60, 0.2)
 
 
-@only_if(not since("0.3.0"))
-def test_checks_are_refused_while_a_released_member_would_ignore_them(site):
-    assert "gtm-1 runs release 0.2.0" in site.refusal_of_checks
-    assert "edge-2 runs release 0.2.0" in site.apply_checks()
-
-
+@only_previous_release
 def test_a_tsig_key_in_the_directory_still_reaches_a_released_gtm(site):
     directory = site.directory("first")
     (directory / "a.key").write_text("c2VjcmV0IHNlY3JldCBzZWNyZXQ=\n")
     (directory / "gtm.yaml").write_text(FILES["gtm.yaml"].replace("zones: ", "keys: [{name: a, secret: a.key}], zones: "))
-    said = site.ctl(CURRENT, "rollout", "apply", directory, "--wait")
-    assert ("a.key also reaches the edges, because gtm-2" in said) != since("0.3.0")
+    site.ctl(CURRENT, "rollout", "apply", directory, "--wait")
     site.ctl(CURRENT, "secret", "set", "unused", directory / "a.key", "--role", "gtm", "--wait")
     site.await_revision("first")
 
 
+@only_previous_release
 def test_a_current_edge_joins_through_a_released_gtm(site):
     site.add(CURRENT, "edge-3", site.token(CURRENT, "edge"), at="gtm-2")
     site.await_revision("first")
