@@ -8,15 +8,6 @@
 #include "edge/control/control.h"
 #include "edge/log/variables.h"
 
-static int read_edge_config(const char *path, struct buf *errors, void **ret_config)
-{
-	struct edge_config *config = NULL;
-	int r = edge_config_read(path, NULL, errors, &config);
-
-	*ret_config = config;
-	return r;
-}
-
 static int compile_edge_config(struct conf *conf, struct buf *errors, void **ret_config)
 {
 	struct edge_config *config = NULL;
@@ -24,11 +15,6 @@ static int compile_edge_config(struct conf *conf, struct buf *errors, void **ret
 
 	*ret_config = config;
 	return r;
-}
-
-static const struct log_section *edge_log_section(const void *config)
-{
-	return &((const struct edge_config *)config)->edge->log;
 }
 
 static void unref_edge_config(void *config)
@@ -47,16 +33,14 @@ int main(int argc, char **argv)
 		.usage = "--from ADDRESS --to ORIGIN",
 		.flags = proxy_flag_table,
 		.generate = proxy_flags_generate,
-		.compile = compile_edge_config,
 		.prepare = state_directory_create,
 	};
 	static const struct program program = {
 		.name = "meridian-edge",
 		.section = &edge_section,
 		.variables = edge_vars,
-		.read = read_edge_config,
+		.compile = compile_edge_config,
 		.generator = &generator,
-		.log = edge_log_section,
 		.unref = unref_edge_config,
 		.serve = run_edge,
 	};

@@ -10,10 +10,10 @@
 
 enum { DNSTAP_END_MS = 2000 };
 
-static int read_gtm_config(const char *path, struct buf *errors, void **ret_config)
+static int compile_gtm_config(struct conf *conf, struct buf *errors, void **ret_config)
 {
 	struct gtm_config *config = NULL;
-	int r = gtm_config_read(path, NULL, errors, &config);
+	int r = gtm_config_compile(conf, NULL, errors, &config);
 
 	*ret_config = config;
 	return r;
@@ -31,11 +31,6 @@ static void check_gtm_config(const void *arg, const char *path, struct buf *warn
 	view_unref(view);
 }
 
-static const struct log_section *gtm_log_section(const void *config)
-{
-	return &((const struct gtm_config *)config)->gtm->log;
-}
-
 static void unref_gtm_config(void *config)
 {
 	gtm_config_unref(config);
@@ -51,9 +46,8 @@ int main(int argc, char **argv)
 	static const struct program program = {
 		.name = "meridian-gtm",
 		.section = &gtm_section,
-		.read = read_gtm_config,
+		.compile = compile_gtm_config,
 		.check = check_gtm_config,
-		.log = gtm_log_section,
 		.unref = unref_gtm_config,
 		.serve = run_gtm,
 	};

@@ -264,8 +264,7 @@ static void log_reload_messages(const struct reload_attempt *attempt)
 			continue;
 		if (attempt->r != 0 && !memmem(line.at, line.len, warning, strlen(warning)))
 			LOG_ERROR("config.wrong", kv_span("at", line));
-		else if (!memmem(line.at, line.len, CONF_TOLERATED_LABEL,
-				 strlen(CONF_TOLERATED_LABEL)))
+		else
 			LOG_WARN("config.odd", kv_span("at", line));
 	}
 }

@@ -29,7 +29,7 @@ enum { FIRST_GENERATOR_FLAG = 256 }; /* as getopt_long() returns it */
 
 struct cli_options {
 	const char *path;
-	bool check, is_strict, reload, print_help;
+	bool check, is_strict, lists_entries, reload, print_help;
 	int ready_fd;
 	struct cli_argument *args; /* owned; for the generator */
 	size_t n_args;
@@ -48,7 +48,7 @@ static void print_daemon_usage(const struct program *program, FILE *to)
 	if (program->generator)
 		fprintf(to, "       %s %s [OPTION...]\n", program->name, program->generator->usage);
 	fprintf(to,
-		"       %1$s --check [--strict] FILE\n"
+		"       %1$s --check [--strict | --list-invalid] FILE\n"
 		"       %1$s --reload FILE\n"
 		"       %1$s --print-config-help | --version | --help\n",
 		program->name);
@@ -82,8 +82,9 @@ static void print_daemon_help(const struct program *program)
 	print_daemon_usage(program, stdout);
 	printf("\nRuns in the foreground with the configuration file FILE.\n\n"
 	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
-	       "  --strict             With --check, also fail for an invalid entry that would\n"
-	       "                       not prevent a start.\n"
+	       "  --strict             With --check, also fail for an invalid entry of the\n"
+	       "                       stored revision, which would not prevent a start.\n"
+	       "  --list-invalid       With --check, print only those entries on standard output.\n"
 	       "  --reload             Reload the running process that uses FILE, and wait for\n"
 	       "                       the result. Starts a binary upgrade if one is needed.\n"
 	       "                       FILE must set admin.socket. SIGHUP reloads without it.\n"
@@ -143,6 +144,9 @@ static bool parse_daemon_option(const struct program *program, int c, struct cli
 		return true;
 	case 's':
 		options->is_strict = true;
+		return true;
+	case 'i':
+		options->lists_entries = true;
 		return true;
 	case 'l':
 		options->reload = true;
@@ -216,6 +220,7 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 {
 	struct option known[MAX_OPTIONS] = {
 		{ "check", no_argument, NULL, 'c' },
+		{ "list-invalid", no_argument, NULL, 'i' },
 		{ "print-config-help", no_argument, NULL, 'p' },
 		{ "ready-fd", required_argument, NULL, 'r' },
 		{ "reload", no_argument, NULL, 'l' },
@@ -234,7 +239,7 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 		if (!parse_daemon_option(program, c, options, ret_exit))
 			return false;
 	}
-	if (options->is_strict && !options->check)
+	if ((options->is_strict || options->lists_entries) && !options->check)
 		return daemon_usage_error(program, ret_exit);
 	if (program->generator && options->n_args)
 		return generate_config_text(program, argv[optind], options, ret_exit);
@@ -262,75 +267,86 @@ static bool cli_will_serve(const struct cli_options *options)
 	return !options->check && !options->print_help;
 }
 
-/* As program.read. */
-static int read_generated_config(const struct program *program, const struct cli_options *options,
-				 struct buf *errors, void **ret_config)
+/* As program.compile(). *ret_conf gets a reference if the text was read, even with errors. */
+static int read_startup_config(const struct program *program, const struct cli_options *options,
+			       struct buf *errors, struct conf **ret_conf, void **ret_config)
 {
 	const struct conf_source source = { .path = options->path,
-					    .text = buf_span(&options->text),
-					    .is_generated = true };
-	struct conf *conf;
+					    .text = options->n_args ? buf_span(&options->text)
+								    : SPAN_NONE,
+					    .is_generated = options->n_args > 0 };
 	void *root;
-	int r = conf_read(&source, program->section, &conf, &root);
+	int r = conf_read(&source, program->section, ret_conf, &root);
 
 	if (r < 0)
 		return err_pass(r);
-	if (cli_will_serve(options) && !conf_n_errors(conf) &&
-	    !program->generator->prepare(conf, errors)) {
+	if (source.is_generated && cli_will_serve(options) && !conf_n_errors(*ret_conf) &&
+	    !program->generator->prepare(*ret_conf, errors)) {
 		buf_add_byte(errors, '\n');
-		conf_free(conf);
 		return PROGRAM_CONFIG_INVALID;
 	}
-	return program->generator->compile(conf, errors, ret_config);
+	return program->compile(conf_ref(*ret_conf), errors, ret_config);
+}
+
+static void print_invalid_entries(const struct conf *conf)
+{
+	CLEANUP(json_drop) json_t *entries = conf_tolerate_list(conf);
+
+	JSON_EACH (entry, entries)
+		puts(json_string_value(entry));
 }
 
 /* For a configuration without errors. Returns the exit status. */
-static int print_check_verdict(const struct cli_options *options, const char *warnings)
+static int print_check_verdict(const struct cli_options *options, const struct conf *conf,
+			       bool has_warnings)
 {
-	if (strstr(warnings, ": " CONF_TOLERATED_LABEL)) {
+	if (conf_tolerate_count(conf)) {
 		printf("%s: the daemon can start, but fix the invalid entries above\n",
 		       options->path);
 		return options->is_strict ? PROCESS_EXIT_CONFIG : PROCESS_EXIT_OK;
 	}
 	printf("%s: the configuration is valid%s\n", options->path,
-	       warnings[0] ? ", but see the warnings above" : "");
+	       has_warnings ? ", but see the warnings above" : "");
 	return PROCESS_EXIT_OK;
 }
 
-/* NULL: *ret_exit is the exit status. */
+/* NULL: *ret_exit is the exit status. The result owns *ret_log. */
 static void *load_startup_config(const struct program *program, const struct cli_options *options,
-				 int *ret_exit)
+				 const struct log_section **ret_log, int *ret_exit)
 {
 	const char *path = options->path;
+	struct conf *conf = NULL;
 	void *config = NULL;
 	struct buf errors;
 
 	buf_init(&errors, MAX_TEXT_BYTES);
-	int r = program->generator && options->n_args
-			? read_generated_config(program, options, &errors, &config)
-			: program->read(path, &errors, &config);
+	int r = read_startup_config(program, options, &errors, &conf, &config);
+	if (config)
+		*ret_log = conf_section_get(conf, &log_section);
 	if (config && options->check && program->check)
 		program->check(config, path, &errors);
 	if (r >= 0)
 		fputs(buf_text(&errors), stderr);
 	if (config && options->print_help)
 		fwrite(options->text.at, 1, options->text.len, stdout);
+	else if (conf && options->lists_entries)
+		print_invalid_entries(conf);
 	else if (config && options->check)
-		*ret_exit = print_check_verdict(options, buf_text(&errors));
+		*ret_exit = print_check_verdict(options, conf, errors.len > 0);
 	if (r == PROGRAM_CONFIG_INVALID) {
 		*ret_exit = PROCESS_EXIT_CONFIG;
 	} else if (r < 0) {
 		LOG_ERROR("config.read", kv_str("file", path), kv_err(r));
 		*ret_exit = PROCESS_EXIT_FAILED;
 	}
+	conf_free(conf);
 	buf_fini(&errors);
 	return config;
 }
 
 static int run_program(const struct program *program, const struct cli_options *options,
-		       void *config)
+		       const struct log_section *log, void *config)
 {
-	const struct log_section *log = program->log(config);
 	struct program_start start = { .path = options->path,
 				       .text = buf_span(&options->text),
 				       .config = config,
@@ -377,12 +393,13 @@ int cli_main(const struct program *program, int argc, char **argv)
 	if (cli_will_serve(&options))
 		watchdog_startup_begin(&startup);
 	skipped_certs_allow(cli_will_serve(&options) && !options.n_args);
-	void *config = load_startup_config(program, &options, &status);
+	const struct log_section *log = NULL;
+	void *config = load_startup_config(program, &options, &log, &status);
 	watchdog_startup_end(&startup);
 	if (!config)
 		return status;
 	if (cli_will_serve(&options))
-		status = run_program(program, &options, config);
+		status = run_program(program, &options, log, config);
 	program->unref(config);
 	metrics_reset();
 	log_close();

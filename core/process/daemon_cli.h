@@ -20,7 +20,7 @@ struct program_start {
 	struct loop *loop;
 	const char *path; /* of the configuration; for reloads */
 	struct span text; /* generated from flags, and `path` is only its name; empty: a file */
-	void *config;     /* from read(); the program takes its own reference */
+	void *config;     /* from compile(); the program takes its own reference */
 	int ready_fd;     /* -1: none */
 };
 
@@ -47,9 +47,7 @@ struct cli_generator {
 	/* Writes the YAML text. False: `error` has one line, without its newline. */
 	bool (*generate)(const struct cli_argument *args, size_t n, struct buf *yaml,
 			 struct buf *error);
-	/* As program.read, for a parsed text. Takes ownership of `conf`. */
-	int (*compile)(struct conf *conf, struct buf *errors, void **ret_config);
-	/* Runs before compile() if the program will serve. False: `error` as above. */
+	/* Runs before program.compile() if the program will serve. False: `error` as above. */
 	bool (*prepare)(const struct conf *conf, struct buf *error);
 };
 
@@ -57,12 +55,12 @@ struct program {
 	const char *name;
 	const struct conf_section *section;
 	const struct var_def *variables; /* allowed in its values; NULL: none */
-	/* Reads the file and all that it names. Returns a program_read_outcome, or -errno. */
-	int (*read)(const char *path, struct buf *errors, void **ret_config);
+	/* Loads all that the parsed file names, and takes the reference to `conf`. Returns a
+	 * program_read_outcome, or -errno. */
+	int (*compile)(struct conf *conf, struct buf *errors, void **ret_config);
 	/* With --check only: adds warnings about a valid file, one per line. May be NULL. */
 	void (*check)(const void *config, const char *path, struct buf *warnings);
 	const struct cli_generator *generator; /* NULL: a file is required */
-	const struct log_section *(*log)(const void *config);
 	void (*unref)(void *config);
 	/* Serves until the process ends, and returns the exit status. */
 	enum process_exit (*serve)(const struct program_start *start);

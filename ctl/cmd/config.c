@@ -15,7 +15,6 @@
 #include "core/base/small_file.h"
 #include "core/conf/conf_diff.h"
 #include "core/conf/conf_text.h"
-#include "core/conf/conf_tolerate.h"
 #include "core/process/config_reload.h"
 #include "ctl/lib/command.h"
 #include "ctl/lib/spawn.h"
@@ -165,11 +164,8 @@ static int config_validate(struct ctl *ctl, const struct config_input *input)
 					     input, NULL);
 
 	if (status == COMMAND_OK && !ctl->as_json)
-		buf_printf(&ctl->out, "%s %s\n",
-			   input->path ? input->path : "the member's configuration file",
-			   strstr(buf_text(&ctl->err) ?: "", CONF_TOLERATED_LABEL)
-				   ? "can start a daemon, but has invalid entries: fix them"
-				   : "is valid");
+		buf_printf(&ctl->out, "%s is valid\n",
+			   input->path ? input->path : "the member's configuration file");
 	return status;
 }
 

@@ -17,3 +17,5 @@ const char *sibling_program(const char *name, char path[SMALL_FILE_PATH_MAX]);
 /* Returns the program's exit status. Its standard output is discarded. Its standard error is
  * appended to `errors`, or inherited if that is NULL. Errors: -ENOENT and other spawn errors. */
 int spawn_and_wait(union program_words words, struct buf *errors);
+/* The same, but it reads `stream`, STDOUT_FILENO or STDERR_FILENO, and discards the other. */
+int spawn_and_read(union program_words words, int stream, struct buf *text);

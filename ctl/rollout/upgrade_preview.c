@@ -8,7 +8,6 @@
 
 #include "core/base/error.h"
 #include "core/conf/conf_secret.h"
-#include "core/conf/conf_tolerate.h"
 #include "core/conf/secret_ref.h"
 #include "ctl/lib/spawn.h"
 #include "ctl/rollout/check_report.h"
@@ -53,8 +52,8 @@ static int unpack_for_preview(struct temp_tree *tree, const struct bundle *bundl
 	return err_pass(r);
 }
 
-/* Appends the daemon's messages. Errors: those of the disk and of spawn_and_wait(). */
-static int check_as_member(const struct temp_tree *tree, const json_t *member, struct buf *messages)
+/* Appends one line for each invalid entry. Errors: those of the disk and of spawn_and_read(). */
+static int check_as_member(const struct temp_tree *tree, const json_t *member, struct buf *entries)
 {
 	char path[SMALL_FILE_PATH_MAX], program[SMALL_FILE_PATH_MAX];
 	CLEANUP(json_drop)
@@ -69,26 +68,25 @@ static int check_as_member(const struct temp_tree *tree, const json_t *member, s
 	if (r == 0)
 		r = small_file_write_nosync(path, span_str(text), 0600);
 	if (r == 0)
-		r = spawn_and_wait((union program_words){ { sibling_program(daemon, program),
-							    "--check", path } },
-				   messages);
+		r = spawn_and_read((union program_words){ { sibling_program(daemon, program),
+							    "--check", "--list-invalid", path } },
+				   STDOUT_FILENO, entries);
 	return r < 0 ? err_pass(r) : 0;
 }
 
 static int preview_member(const struct temp_tree *tree, const json_t *member, json_t *findings)
 {
-	CLEANUP(buf_fini) struct buf messages;
+	CLEANUP(buf_fini) struct buf entries;
 
-	buf_init(&messages, API_MAX_BYTES);
-	int r = check_as_member(tree, member, &messages);
+	buf_init(&entries, API_MAX_BYTES);
+	int r = check_as_member(tree, member, &entries);
 
-	for (struct span rest = buf_span(&messages), line;
+	for (struct span rest = buf_span(&entries), line;
 	     rest.len && span_cut(&rest, '\n', &line);) {
 		char text[1024];
 
 		snprintf(text, sizeof(text), "%.*s", SPAN_FMT(line));
-		if (strstr(text, ": " CONF_TOLERATED_LABEL))
-			check_report_add_finding(findings, text, string_at(member, "name"));
+		check_report_add_finding(findings, text, string_at(member, "name"));
 	}
 	return err_pass(r);
 }
