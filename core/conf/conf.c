@@ -38,7 +38,6 @@ static int conf_new(const char *name, const struct conf_section *section, struct
 	if (!conf)
 		return err_new(-ENOMEM);
 	conf->n_refs = 1;
-	conf->max_tolerated = SIZE_MAX;
 	arena_init(&conf->arena, ARENA_BYTES);
 	arena_init(&conf->yaml.arena, SIZE_MAX);
 	snprintf(conf->file, sizeof(conf->file), "%s", name);

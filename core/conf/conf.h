@@ -183,6 +183,7 @@ const struct conf_error *conf_error_at(const struct conf *conf, size_t i);
  * in the bound struct. An absent key is reported at its section. */
 __attribute__((format(printf, 3, 4))) void conf_error(struct conf *conf, const void *value,
 						      const char *fmt, ...);
+#define CONF_SKIPPED    "it is skipped"
 #define CONF_AS_WRITTEN "it is used as written"
 /* As conf_error(), for a value that an earlier release accepted. A stored revision must load, so
  * there it is an invalid entry instead (conf_tolerate.h), and the result is true. The caller then

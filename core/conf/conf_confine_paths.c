@@ -165,6 +165,18 @@ bool conf_is_from_bundle(const struct conf *conf, const void *value)
 	return pos && conf->files[pos->file_index]->is_bundle;
 }
 
+bool conf_is_stored_file(const struct conf *conf, const void *value)
+{
+	char real[PATH_MAX];
+
+	if (conf->is_new_revision || !conf_is_from_bundle(conf, value))
+		return false;
+	const char *path = conf_pos_find(conf, value)->is_path ? *(const char *const *)value : NULL;
+
+	return path && resolve_existing_part(path, real) &&
+	       conf_path_below(real, conf->revision_dir);
+}
+
 void conf_used_files(const struct conf *conf, struct buf *out)
 {
 	const char *name;

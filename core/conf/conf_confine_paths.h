@@ -16,6 +16,8 @@ enum conf_access {
 
 /* Whether a file of the revision sets this bound value. */
 bool conf_is_from_bundle(const struct conf *conf, const void *value);
+/* Whether the bound value is the path of a file in a stored revision, which nobody can correct. */
+bool conf_is_stored_file(const struct conf *conf, const void *value);
 /* NULL if a bundle may use the absolute path. Otherwise the reason, to follow the path in a
  * message.
  */

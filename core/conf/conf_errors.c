@@ -11,7 +11,6 @@
 #include "core/base/obj.h"
 #include "core/base/url_redact.h"
 #include "core/conf/conf_layers.h"
-#include "core/conf/conf_tolerate.h"
 
 enum { MAX_WORD = 64, SWAP_ROWS = 3 };
 
@@ -140,7 +139,7 @@ void conf_print_errors(const struct conf *conf, struct buf *out)
 
 void conf_print_warnings(const struct conf *conf, struct buf *out)
 {
-	print_error_list(&conf->tolerated, CONF_TOLERATED_LABEL, out);
+	print_error_list(&conf->tolerated, "warning: invalid entry: ", out);
 	print_error_list(&conf->warnings, "warning: ", out);
 	if (conf->warnings.more || conf->tolerated.more)
 		buf_printf(out, "%s: warning: and more\n", conf->file);

@@ -77,10 +77,10 @@ struct conf {
 	char *dir;                          /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings, tolerated;
-	size_t n_tolerated, max_tolerated; /* see conf_tolerate.h */
-	const struct conf *running;        /* borrowed during the checks; may be NULL */
-	struct conf_pos *positions;        /* owned; inner after outer */
-	uint32_t *position_slots;          /* owned; a hash table of `positions` */
+	size_t n_tolerated;         /* see conf_tolerate.h */
+	const struct conf *running; /* borrowed during the checks; may be NULL */
+	struct conf_pos *positions; /* owned; inner after outer */
+	uint32_t *position_slots;   /* owned; a hash table of `positions` */
 	size_t n_positions, cap_positions;
 	struct conf_path *paths; /* all bound paths */
 	bool no_memory;          /* sticky: reading ends with -ENOMEM */

@@ -8,12 +8,11 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_confine_paths.h"
 #include "core/conf/conf_positions.h"
-#include "core/conf/conf_tolerate.h"
 #include "core/geo/ip_country_map.h"
 #include "core/log/log.h"
 #include "edge/exchange/route/drill_brownout.h"
-#include "edge/guard/lines.h"
 #include "edge/log/variables.h"
 #include "edge/rescue/send_accept_budget.h"
 
@@ -450,9 +449,6 @@ static void guard_warnings_report(struct conf *conf, const struct guard_conf *gu
 
 		if (warning->effect)
 			conf_refuse(conf, warning->place, warning->effect, "%s", warning->text);
-		else if (strstr(warning->text, LINES_INVALID))
-			conf_tolerate(conf, warning->place, CONF_SKIPPED, "%s, then reload",
-				      warning->text);
 		else
 			conf_warn(conf, warning->place, "%s", warning->text);
 	}
@@ -461,26 +457,52 @@ static void guard_warnings_report(struct conf *conf, const struct guard_conf *gu
 			  warnings->n - n);
 }
 
+/* Replaces an invalid guard of a stored revision with one that denies every client. */
+static int compile_closed_guard(struct edge_config *config, size_t i)
+{
+	struct guard_conf *closed = conf_alloc(config->conf, sizeof(*closed));
+	const void *place;
+	char text[RETERR_BYTES];
+
+	if (!closed)
+		return err_new(-ENOMEM);
+	*closed =
+		(struct guard_conf){ .name = config->edge->guards[i].name, .denies_others = true };
+	return err_pass(guard_new(closed, NULL, NULL, &config->guards[i], &place, text));
+}
+
+static int compile_guard(struct edge_config *config, const struct edge_config *before, size_t i)
+{
+	const struct guard_conf *conf = &config->edge->guards[i];
+	const void *place = conf;
+	char text[RETERR_BYTES] = "";
+
+	if (conf->forward_auth.is_closed)
+		return err_pass(compile_closed_guard(config, i));
+	int r = guard_new(conf, previous_guard(before, conf->name), config->countries,
+			  &config->guards[i], &place, text);
+
+	if (r == -ENOMEM)
+		return err_pass(r);
+	if (r == 0)
+		guard_warnings_report(config->conf, conf, guard_warnings(config->guards[i]));
+	else if (!conf_is_stored_file(config->conf, place))
+		conf_error(config->conf, place, "%s", text);
+	else if (conf_refuse(config->conf, place, GUARD_IS_CLOSED, "%s", text))
+		return err_pass(compile_closed_guard(config, i));
+	return 0;
+}
+
 static int compile_guards(struct edge_config *config, const struct edge_config *before)
 {
 	config->guards = calloc(config->edge->n_guards + 1, sizeof(struct guard *));
 	if (!config->guards)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < config->edge->n_guards; i++) {
-		const struct guard_conf *conf = &config->edge->guards[i];
-		const void *place = conf;
-		char text[RETERR_BYTES] = "";
-		int r = guard_new(conf, previous_guard(before, conf->name), config->countries,
-				  &config->guards[i], &place, text);
-		if (r == -ENOMEM)
-			return err_pass(r);
-		if (r < 0)
-			conf_error(config->conf, place, "%s", text);
-		else
-			guard_warnings_report(config->conf, conf,
-					      guard_warnings(config->guards[i]));
-	}
-	return 0;
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < config->edge->n_guards; i++)
+		r = compile_guard(config, before, i);
+	return err_pass(r);
 }
 
 static int compile_listener_guards(struct edge_config *config)

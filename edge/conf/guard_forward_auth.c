@@ -2,7 +2,6 @@
  *
  * guard_forward_auth: keys and validation of a guard's `forward_auth`.
  */
-#include "core/conf/conf_tolerate.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
 #include "edge/log/variables.h"
@@ -59,29 +58,10 @@ static bool find_unknown_map(const struct edge_conf *edge, const struct var_temp
 	return false;
 }
 
-/* An empty value in place of the map could select a path that admits more clients. */
-static void subrequest_path_make_literal(struct conf *conf, const char **path, struct span map)
-{
-	char *literal = conf_alloc(conf, 2 * strlen(*path) + 1), *end = literal;
-
-	if (!literal) {
-		conf_error(conf, path, "out of memory");
-		return;
-	}
-	conf_tolerate(conf, path, "the path is sent as literal text",
-		      "there is no map \"%.*s\": add it, or write \"$$\" for a dollar sign",
-		      SPAN_FMT(map));
-	for (const char *at = *path; *at; at++) {
-		*end++ = *at;
-		if (*at == '$')
-			*end++ = '$';
-	}
-	*path = literal;
-}
-
 /* A path that is not a valid template is literal, so that a "$" needs no escaping. */
-static void subrequest_path_check(struct conf *conf, const char **path)
+static void subrequest_path_check(struct conf *conf, struct forward_auth_conf *auth)
 {
+	const char **path = &auth->path;
 	struct var_template *template = NULL;
 	char reterr[HEADER_RULES_TEXT] = "out of memory";
 
@@ -92,7 +72,10 @@ static void subrequest_path_check(struct conf *conf, const char **path)
 		struct span map;
 
 		if (find_unknown_map(conf_root(conf), template, &map))
-			subrequest_path_make_literal(conf, path, map);
+			auth->is_closed = conf_refuse(conf, path, GUARD_IS_CLOSED,
+						      "there is no map \"%.*s\": add it, or write "
+						      "\"$$\" for a dollar sign",
+						      SPAN_FMT(map));
 		else
 			template_check(conf, path);
 	} else {
@@ -127,7 +110,7 @@ void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
 		return;
 	unique_name_check(conf, rules, &auth->name, "rule");
 	pool_name_check(conf, edge, &auth->pool);
-	subrequest_path_check(conf, &auth->path);
+	subrequest_path_check(conf, auth);
 	sign_in_check(conf, &auth->sign_in);
 	headers_check(conf, &auth->request_headers, HEADERS_OF_REQUEST);
 	if (conf_n_errors(conf) == 0)

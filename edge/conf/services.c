@@ -5,7 +5,6 @@
 #include "cluster/model/service_limits.h"
 #include "core/base/clock.h"
 #include "core/base/obj.h"
-#include "core/conf/conf_tolerate.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/conf/service_listener_checks.h"
 
@@ -158,19 +157,18 @@ static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
 			continue;
 		n_bytes += service_report_bytes(*name);
 		if (!service_report_name_is_valid(*name))
-			conf_tolerate(
-				conf, name, "it is served, but not reported to GTMs",
-				"in a cluster, a service name is limited to %d printable ASCII "
-				"characters; this one has %zu bytes: rename \"%.140s\"",
-				SERVICE_REPORT_MAX_NAME_BYTES, strlen(*name), *name);
+			conf_refuse(conf, name, "it is served, but not reported to GTMs",
+				    "in a cluster, a service name is limited to %d printable ASCII "
+				    "characters; this one has %zu bytes: rename \"%.140s\"",
+				    SERVICE_REPORT_MAX_NAME_BYTES, strlen(*name), *name);
 	}
 	if (edge->n_services > SERVICE_REPORT_MAX_SERVICES)
-		conf_tolerate(conf, &edge->services, effect,
-			      "%zu services exceed the limit of %d for an edge in a cluster: merge "
-			      "services, or spread them over more edges",
-			      edge->n_services, SERVICE_REPORT_MAX_SERVICES);
+		conf_refuse(conf, &edge->services, effect,
+			    "%zu services exceed the limit of %d for an edge in a cluster: merge "
+			    "services, or spread them over more edges",
+			    edge->n_services, SERVICE_REPORT_MAX_SERVICES);
 	else if (n_bytes > SERVICE_REPORT_MAX_BYTES)
-		conf_tolerate(
+		conf_refuse(
 			conf, &edge->services, effect,
 			"the health report of %zu services takes %zu bytes (each name plus %d), "
 			"and the limit is %d: shorten the names, or spread the services over more "

@@ -17,7 +17,6 @@
 #include "core/event/thread_pool.h"
 #include "core/log/dependency.h"
 #include "core/log/log.h"
-#include "edge/guard/lines.h"
 
 enum {
 	FETCH_TIMEOUT_MS = 10000,
@@ -90,23 +89,6 @@ static bool source_matches(const struct cred_source *source, const struct cred_s
 
 /* ---- the current data ---- */
 
-/* Writes the last one's warning to `reterr`, which may be NULL. */
-static size_t count_skipped_lines(const struct cred_data *data, char *reterr)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < guard_warnings_stored(&data->warnings); i++) {
-		const char *text = data->warnings.at[i].text;
-
-		if (!strstr(text, LINES_INVALID))
-			continue;
-		n++;
-		if (reterr)
-			snprintf(reterr, CRED_ERROR_BYTES, "%.*s", CRED_ERROR_BYTES - 1, text);
-	}
-	return n == GUARD_MAX_WARNINGS ? data->warnings.n : n;
-}
-
 /* Unchanged content keeps its version, so that cached results stay valid. */
 static int source_publish(struct cred_source *source, struct span text, char *reterr)
 {
@@ -119,11 +101,6 @@ static int source_publish(struct cred_source *source, struct span text, char *re
 
 	if (r < 0)
 		return err_pass(r);
-	/* A typo must not remove an entry from a running deny list. */
-	if (before && count_skipped_lines(data, reterr) > count_skipped_lines(before, NULL)) {
-		snapshot_unref(&data->snapshot);
-		return err_new(-EINVAL);
-	}
 	data->version = ++source->n_versions;
 	source->hash = hash;
 	source->len = text.len;

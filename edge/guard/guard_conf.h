@@ -141,6 +141,7 @@ struct forward_auth_claim_conf {
 };
 
 struct forward_auth_conf {
+	bool is_closed; /* invalid, in a stored revision: its guard refuses every request */
 	bool set;
 	const char *name; /* of the rule */
 	const char *pool;
@@ -186,6 +187,8 @@ struct waf_conf {
 };
 
 /* ---- a guard ---- */
+
+#define GUARD_IS_CLOSED "the guard refuses every request" /* for conf_refuse() */
 
 struct guard_conf {
 	const char *name;

@@ -100,11 +100,8 @@ static const char *secrets_file_parse_line(struct secrets_file *list, struct spa
 	item->is_trimmed = item->entry.name.len != name.len;
 	if (name.len == 0)
 		return "expected NAME:SECRET";
-	if (item->entry.name.len == 0) {
-		guard_warn(&list->data.warnings, NULL,
-			   "line %zu" LINES_INVALID "its name is blank; remove it", number);
-		return NULL;
-	}
+	if (item->entry.name.len == 0)
+		return "the name is blank; add a name, or remove the line";
 	const char *error = checks->error(&item->entry);
 	if (error)
 		return error;
@@ -124,13 +121,8 @@ static const char *secrets_file_parse(struct secrets_file *list, size_t len,
 	bool has_nul = rest.len < len;
 	const char *error = NULL;
 
-	for (*ret_line = 0; !error && lines_cut(&rest, &line);) {
+	for (*ret_line = 0; !error && lines_cut(&rest, &line);)
 		error = secrets_file_parse_line(list, line, ++*ret_line, checks);
-		/* Release 0.1.0 ignored the text after a CR without LF. */
-		if (error && *ret_line > 1 && line.at[-1] == '\r')
-			guard_warn(&list->data.warnings, NULL, "line %zu" LINES_INVALID "%s",
-				   *ret_line, TAKE(error));
-	}
 	if (has_nul)
 		guard_warn(
 			&list->data.warnings, NULL,

@@ -25,9 +25,6 @@ struct list_parser {
 	size_t n, capacity;
 	unsigned line, n_bad, first_bad;
 	struct span bad; /* the first invalid line */
-	/* For release 0.1.0, a comment continued after a CR without LF. */
-	bool follows_comment;
-	struct guard_warnings skipped; /* the invalid lines in such a place */
 };
 
 static int client_list_append(struct list_parser *parser, const struct prefix *prefix)
@@ -47,23 +44,16 @@ static int client_list_append(struct list_parser *parser, const struct prefix *p
 
 static int client_list_parse_line(struct list_parser *parser, struct span line)
 {
-	bool may_be_comment = parser->follows_comment && line.at[-1] == '\r';
 	size_t comment_at = MIN(span_find(line, '#'), span_find(line, ';'));
 	struct prefix prefix;
 
 	parser->line++;
-	parser->follows_comment = may_be_comment || comment_at < line.len;
 	line = span_trim(span_skip_bom(span_first(line, comment_at)));
 	if (line.len == 0)
 		return 0;
 	if (prefix_parse(line, &prefix))
 		return err_pass(client_list_append(parser, &prefix));
-	if (may_be_comment) {
-		guard_warn(&parser->skipped, NULL,
-			   "line %u" LINES_INVALID
-			   "write an IP address or CIDR prefix, or remove the CR before it",
-			   parser->line);
-	} else if (parser->n_bad++ == 0) {
+	if (parser->n_bad++ == 0) {
 		parser->first_bad = parser->line;
 		parser->bad = line;
 	}
@@ -129,8 +119,6 @@ int client_list_read(struct span text, int arg, struct cred_data **ret_data, cha
 	}
 	if (r == 0)
 		r = client_list_new(&parser, ret_data);
-	if (r == 0)
-		(*ret_data)->warnings = parser.skipped;
 	free(parser.prefixes);
 	return err_pass(r);
 }

@@ -7,9 +7,6 @@
 #include "core/base/span.h"
 
 #define LINES_UTF16 "the file is encoded as UTF-16; save it as UTF-8"
-/* Follows "line N" in the warning about a skipped line, and makes it an invalid entry (see
- * conf_tolerate.h). */
-#define LINES_INVALID " is not valid: "
 
 static inline bool lines_are_utf16(struct span text)
 {

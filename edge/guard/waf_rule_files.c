@@ -109,7 +109,6 @@ struct waf_loader {
 	struct waf_regex_watch *watch;
 	const void **ret_place;
 	char *reterr;
-	const char *conflict; /* why CRS_AFTER is left out; NULL: it is loaded */
 };
 
 struct crs {
@@ -180,8 +179,12 @@ static int ruleset_add_edited(const struct waf_loader *loader, const void *place
 	if (!content)
 		return ruleset_error(loader, place,
 				     "a rule file exceeds the limit of 4 MiB; split it");
-	return err_pass(
-		ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at));
+	if (ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at) == 0)
+		return 0;
+	char message[RETERR_BYTES + NAME_MAX]; /* the library knows no file name for a text */
+
+	snprintf(message, sizeof(message), "%.200s: %s", basename(path), loader->reterr);
+	return ruleset_error(loader, place, message);
 }
 
 static int ruleset_read_error(const struct waf_loader *loader, const void *place, const char *path,
@@ -419,19 +422,10 @@ static int crs_rules_add(const struct waf_loader *loader, const struct crs *crs)
 	if (r == 0)
 		r = crs_files_add(loader, crs->place, crs->rules, "../plugins/*-after.conf",
 				  WAF_FILE_CRS);
-	if (r < 0 || !(crs_path_exists(crs->rules, CRS_AFTER, path) ||
+	if (r == 0 && (crs_path_exists(crs->rules, CRS_AFTER, path) ||
 		       crs_path_exists(crs->setup_directory, CRS_AFTER, path)))
-		return err_pass(r);
-	/* Apache may share this file, and accepts more than the library does. */
-	if (loader->conflict)
-		guard_warn(loader->scan->warnings, crs->setup_place,
-			   "the automatically loaded " CRS_AFTER LINES_INVALID
-			   "%.60s; change that ID, or do not list this file in `rules`",
-			   loader->conflict);
-	else if (ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER) < 0)
-		guard_warn(loader->scan->warnings, crs->setup_place,
-			   CRS_AFTER LINES_INVALID "%s; correct it", loader->reterr);
-	return 0;
+		r = ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER);
+	return err_pass(r);
 }
 
 static int ruleset_add_all(const struct waf_loader *loader, const struct waf_conf *conf)
@@ -461,15 +455,17 @@ static int ruleset_add_all(const struct waf_loader *loader, const struct waf_con
 	return err_pass(r);
 }
 
-static int ruleset_build(struct waf_loader loader, const struct waf_conf *conf,
-			 struct guard_warnings *warnings, RulesSet **ret_set)
+int waf_ruleset_new(const struct waf_lib *lib, RulesSet **ret_set, const struct waf_conf *conf,
+		    struct guard_warnings *warnings, const void **ret_place, char *reterr)
 {
+	struct waf_loader loader = { .lib = lib, .ret_place = ret_place };
 	struct waf_scan scan = { .conf = conf,
 				 .warnings = warnings,
 				 .is_excluded_found = calloc(conf->n_exclude + 1, sizeof(bool)) };
 
 	struct waf_regex_watch watch;
 
+	loader.reterr = reterr;
 	loader.scan = &scan;
 	loader.watch = &watch;
 	loader.set = loader.lib->msc_create_rules_set();
@@ -489,22 +485,4 @@ static int ruleset_build(struct waf_loader loader, const struct waf_conf *conf,
 	warnings->at[MIN(warnings->n, (size_t)GUARD_MAX_WARNINGS - 1)] = scan.invalid;
 	warnings->n++;
 	return WAF_RULES_INVALID;
-}
-
-int waf_ruleset_new(const struct waf_lib *lib, RulesSet **ret_set, const struct waf_conf *conf,
-		    struct guard_warnings *warnings, const void **ret_place, char *reterr)
-{
-	struct waf_loader loader = { .lib = lib, .ret_place = ret_place };
-	size_t n_warnings = warnings->n;
-	char conflict[RETERR_BYTES];
-
-	loader.reterr = reterr;
-	int r = ruleset_build(loader, conf, warnings, ret_set);
-	if (r != -EINVAL || !conf->core_rules || !strstr(reterr, "is duplicated"))
-		return err_pass(r);
-	/* Release 0.1.0 did not load CRS_AFTER, so the configured files may repeat its rule IDs. */
-	snprintf(conflict, sizeof(conflict), "%s", reterr);
-	loader.conflict = conflict;
-	warnings->n = n_warnings;
-	return err_pass(ruleset_build(loader, conf, warnings, ret_set));
 }

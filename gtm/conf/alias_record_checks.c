@@ -3,7 +3,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/endpoint_answers.h"
 #include "gtm/resolve/target_local_zones.h"
@@ -25,10 +24,18 @@ static void report_alias(struct alias_check *check, struct span name, bool is_er
 {
 	char text[4 * ZONE_MAX_NAME];
 
-	if ((is_error || !check->is_of_files) && check->n_reports++ < MAX_ALIAS_REPORTS)
-		(check->is_of_files ? conf_error : conf_warn)(
-			check->config->conf, &check->conf->file, "the ALIAS at %s %s",
-			zone_name_to_text(name, text, sizeof(text)), problem);
+	if (check->is_of_files && !is_error)
+		return;
+	if (check->n_reports++ >= MAX_ALIAS_REPORTS)
+		return;
+	const char *owner = zone_name_to_text(name, text, sizeof(text));
+
+	if (check->is_of_files)
+		conf_refuse(check->config->conf, &check->conf->file, "its address queries may fail",
+			    "the ALIAS at %s %s", owner, problem);
+	else
+		conf_warn(check->config->conf, &check->conf->file, "the ALIAS at %s %s", owner,
+			  problem);
 }
 
 /* An ALIAS beside a CNAME is refused when the zone is built, like any other record. */
@@ -73,13 +80,7 @@ static void check_alias_target(struct alias_check *check, struct span name,
 			"name, or end an absolute target with a dot",
 			zone_name_to_text(span_of(chain.name, chain.name_len), text, sizeof(text)));
 	}
-	/* To release 0.1.0, TYPE65401 was opaque data. */
-	if (chain.end == CHAIN_LOOP && check->is_of_files && check->config->has_generic_alias)
-		conf_tolerate(check->config->conf, &check->conf->file,
-			      "its address queries get SERVFAIL", "the ALIAS at %s %s",
-			      zone_name_to_text(name, text, sizeof(text)),
-			      buf_text(&problem) ?: "is invalid");
-	else if (problem.len)
+	if (problem.len)
 		report_alias(check, name, chain.end == CHAIN_LOOP,
 			     buf_text(&problem) ?: "is invalid");
 }

@@ -205,16 +205,6 @@ static int compile_gtm_sections(struct gtm_config *config, const struct gtm_conf
 	return err_pass(r);
 }
 
-int gtm_config_read(const char *path, const struct gtm_config_served *served, struct buf *errors,
-		    struct gtm_config **ret_config)
-{
-	struct conf *conf;
-	void *root;
-	int r = conf_read_file(path, &gtm_section, &conf, &root);
-
-	return r < 0 ? err_pass(r) : gtm_config_compile(conf, served, errors, ret_config);
-}
-
 int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served,
 		       struct buf *errors, struct gtm_config **ret_config)
 {

@@ -33,7 +33,6 @@ struct gtm_config {
 	struct query_sinks sinks;       /* owned */
 	struct tls_context *tls;        /* a reference; NULL: none */
 	struct buf included;            /* the paths of $INCLUDE files, each NUL-terminated */
-	bool has_generic_alias;         /* a zone file has a TYPE65401 record */
 };
 
 enum gtm_config_outcome {
@@ -54,10 +53,8 @@ struct gtm_config_served {
 	const struct xfr_rules *secondaries; /* of `zones`; may be NULL */
 	struct buf *ret_included; /* gets `included` of an invalid configuration; may be NULL */
 };
-/* Also reads the files it names. Blocks. `served` may be NULL. Errors: -ENOMEM, -ECANCELED. */
-int gtm_config_read(const char *path, const struct gtm_config_served *served, struct buf *errors,
-		    struct gtm_config **ret_config);
-/* Compiles a file that is already parsed, with or without errors. `conf` is moved. */
+/* Compiles a parsed file, with or without errors, and reads the files that it names. Blocks. `conf`
+ * is moved. `served` may be NULL. Errors: -ENOMEM, -ECANCELED. */
 int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served,
 		       struct buf *errors, struct gtm_config **ret_config);
 /* Writes the first keys of zones that were never signed, before they are served. Blocks. Errors:

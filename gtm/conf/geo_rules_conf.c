@@ -8,7 +8,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/conf/conf_tolerate.h"
 #include "core/geo/country_continents.h"
 #include "gtm/conf/geoip_load.h"
 
@@ -284,7 +283,7 @@ static int complete_routes(struct conf *conf, const struct gtm_steer_conf *steer
 
 /* ---- one name's overrides ---- */
 
-/* Skipping a country would let its clients out of a geofence, and no release started with that. */
+/* Skipping a country would let its clients out of a geofence. */
 static void report_invalid_country(struct conf *conf, const struct gtm_override_conf *rule,
 				   const char *const *place)
 {
@@ -293,10 +292,10 @@ static void report_invalid_country(struct conf *conf, const struct gtm_override_
 				     ? "; use `continents: [EU]`, or list the countries"
 				     : "; correct the code";
 
-	if (rule->strict || strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != 2 || code[2])
+	if (rule->strict)
 		conf_error(conf, place, "\"%s\" %s%s", code, problem, remedy);
 	else
-		conf_tolerate(conf, place, CONF_SKIPPED, "\"%s\" %s%s", code, problem, remedy);
+		conf_refuse(conf, place, CONF_SKIPPED, "\"%s\" %s%s", code, problem, remedy);
 }
 
 /* `countries` must have space for the whole continent. Returns the number added. */
@@ -365,8 +364,8 @@ static void check_override_regions(struct conf *conf, const struct gtm_override_
 			      name->policy == STEER_GEOLOCATION;
 
 	if (override->n_regions && !any_is_usable && !has_newer_keys) {
-		conf_tolerate(conf, from->regions, CONF_SKIPPED, NOT_A_REGION, from->regions[0],
-			      name->name, key);
+		conf_refuse(conf, from->regions, CONF_SKIPPED, NOT_A_REGION, from->regions[0],
+			    name->name, key);
 		override->n_clients = override->n_countries = 0;
 		return;
 	}

@@ -5,7 +5,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_confine_paths.h"
-#include "core/conf/conf_tolerate.h"
 #include "core/log/log.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/conf/geofence_change.h"
@@ -56,11 +55,11 @@ struct zone_file_key {
 	const char *const *file;
 };
 
-static bool tolerate_zone_line(const char *message, void *arg)
+static bool skip_stored_line(const char *message, void *arg)
 {
 	const struct zone_file_key *key = arg;
 
-	return conf_tolerate(key->conf, key->file, CONF_SKIPPED, "%s", message);
+	return conf_refuse(key->conf, key->file, CONF_SKIPPED, "%s", message);
 }
 
 /* True for an error that is not caused by the zone file. */
@@ -156,9 +155,9 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 					  ? confine_zone_include
 					  : NULL,
 		.refuse_arg = config->conf,
-		.may_skip = zone->n_primaries ? NULL : tolerate_zone_line,
+		.skip_line =
+			conf_is_stored_file(config->conf, &zone->file) ? skip_stored_line : NULL,
 		.skip_arg = &(struct zone_file_key){ config->conf, &zone->file },
-		.has_generic_alias = zone->n_primaries ? NULL : &config->has_generic_alias,
 	};
 	const struct zone *old = find_served_zone(served, zone->name);
 	struct zone *loaded;

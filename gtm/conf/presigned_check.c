@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/zone_checks.h"
 #include "gtm/dnssec/rrsig.h"
@@ -71,7 +70,7 @@ static void report_signatures(struct conf *conf, const struct gtm_zone_conf *zon
 		 zone_name_to_text(zone_node_name(zone, found->node, wire), name, sizeof(name)),
 		 zone_type_text(found->type, type), more);
 	if (state == UNSIGNED)
-		conf_tolerate(conf, &zone_conf->file, "it is served", "%s", text);
+		conf_refuse(conf, &zone_conf->file, "it is served", "%s", text);
 	else
 		conf_warn(conf, &zone_conf->file, "%s", text);
 }

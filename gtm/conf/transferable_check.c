@@ -6,7 +6,6 @@
 #include "gtm/conf/transferable_check.h"
 
 #include "core/base/obj.h"
-#include "core/conf/conf_tolerate.h"
 #include "gtm/zone/nsec3_hash.h"
 #include "gtm/zone/rdata_check.h"
 #include "gtm/zone/record_types.h"
@@ -113,7 +112,7 @@ static void report_invalid_rrset(struct transferable_scan *scan, const struct zo
 		 scanned_name_text(scan, node, name), zone_type_text(type, type_text), problem,
 		 is_dynamic ? "use `meridianctl record delete`" : "correct or remove the record");
 	if (!is_dynamic && !zone->n_primaries && transferable_max_records(zone))
-		conf_tolerate(scan->conf, &zone->file, "it is served", "%s", text);
+		conf_refuse(scan->conf, &zone->file, "it is served", "%s", text);
 	else if (scan->n_warnings++ < MAX_WARNINGS)
 		conf_warn(scan->conf, &zone->file, "%s", text);
 }

@@ -2,7 +2,6 @@
 #include "gtm/conf/zone_checks.h"
 
 #include "core/base/obj.h"
-#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/transferable_check.h"
 #include "gtm/conf/transfers_conf.h"
@@ -105,16 +104,15 @@ static void check_steered(const struct gtm_config *config, const struct zone *zo
 	if (is_delegated && config->gtm->dns.zones[zone_index(zone)].n_primaries)
 		conf_warn(config->conf, text, IS_DELEGATED, *text);
 	else if (is_delegated)
-		conf_tolerate(config->conf, text, CONF_SKIPPED, IS_DELEGATED, *text);
+		conf_refuse(config->conf, text, CONF_SKIPPED, IS_DELEGATED, *text);
 	else if (closest != zone)
-		conf_tolerate(
-			config->conf, text, CONF_SKIPPED,
-			"\"%s\" is never steered, because the zone \"%s\" answers for it: move "
-			"this entry to that zone",
-			*text, config->gtm->dns.zones[zone_index(closest)].name);
+		conf_refuse(config->conf, text, CONF_SKIPPED,
+			    "\"%s\" is never steered, because the zone \"%s\" answers for it: move "
+			    "this entry to that zone",
+			    *text, config->gtm->dns.zones[zone_index(closest)].name);
 	else if (node && node->steer != (int32_t)index)
-		conf_tolerate(config->conf, text, CONF_SKIPPED,
-			      "\"%s\" is steered twice: remove one entry", *text);
+		conf_refuse(config->conf, text, CONF_SKIPPED,
+			    "\"%s\" is steered twice: remove one entry", *text);
 }
 
 /* For a zone whose serial the GTM cannot raise. A serial that falls may be an undo, which must
@@ -179,12 +177,12 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 		/* Without steering, the name would fail for all resolvers. */
 		for (size_t k = 0; k < conf->n_steer && !conf->dnssec.set && zone_is_signed(zone);
 		     k++)
-			conf_tolerate(config->conf, &conf->steer[k].name,
-				      "it is answered without signatures",
-				      "\"%s\" cannot be steered in a pre-signed zone, because "
-				      "validating resolvers reject its answers: add `dnssec` "
-				      "with the zone's keys, or remove `steer`",
-				      conf->steer[k].name);
+			conf_refuse(config->conf, &conf->steer[k].name,
+				    "it is answered without signatures",
+				    "\"%s\" cannot be steered in a pre-signed zone, because "
+				    "validating resolvers reject its answers: add `dnssec` "
+				    "with the zone's keys, or remove `steer`",
+				    conf->steer[k].name);
 		for (size_t k = 0; k < conf->n_steer; k++)
 			check_steered(config, zone, &conf->steer[k].name, index++);
 		if (config->serials[i].is_sealed)

@@ -150,9 +150,6 @@ struct zone_builder;
 struct zone_pos { /* a record's source location, for messages */
 	uint32_t line;
 	uint16_t file;
-	/* Release 0.1.0 read the line differently: it has TYPE65401, a quoted owner or $ORIGIN, or
-	 * no owner after $GENERATE. */
-	bool is_reinterpreted;
 };
 struct zone_record {
 	struct span name; /* wire form, lower case */

@@ -11,7 +11,6 @@
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/ixfr_history.h"
 #include "gtm/zone/record_types.h"
-#include "gtm/zone/reinterpreted.h"
 #include "gtm/zone/zone_attachment.h"
 #include "gtm/zone/zone_digest.h"
 #include "gtm/zone/zone_overlay.h"
@@ -303,7 +302,8 @@ void zone_builder_remove_type(struct zone_builder *builder, uint16_t type)
 	builder->last_name_len = 0;
 }
 
-bool zone_item_is_shadowed(const struct zone_item *item, const struct zone_item *steered_item)
+static bool zone_item_is_shadowed(const struct zone_item *item,
+				  const struct zone_item *steered_item)
 {
 	struct zone_steered steered;
 
@@ -330,14 +330,6 @@ void zone_builder_remove_shadowed(struct zone_builder *builder)
 		n++;
 	}
 	builder->n_items = n;
-}
-
-void zone_builder_remove_conflicts(struct zone_builder *builder, zone_error_fn report, void *arg)
-{
-	size_t n;
-
-	(void)zone_builder_sort(builder, &n);
-	builder->n_items = reinterpreted_drop_conflicts(builder->items, n, report, arg);
 }
 
 /* ---- sorting ---- */

@@ -56,9 +56,6 @@ int zone_builder_add_node(struct zone_builder *builder, const struct zone *zone,
 void zone_builder_remove_type(struct zone_builder *builder, uint16_t type);
 /* Removes the records that steering answers in place of: addresses, CNAME, ALIAS and HTTPS. */
 void zone_builder_remove_shadowed(struct zone_builder *builder);
-bool zone_item_is_shadowed(const struct zone_item *item, const struct zone_item *steered_item);
-/* See reinterpreted_drop_conflicts(). */
-void zone_builder_remove_conflicts(struct zone_builder *builder, zone_error_fn report, void *arg);
 /* Makes a version that borrows the zone's block, without its overlay. Errors: -ENOMEM. */
 int zone_share_block(const struct zone *zone, struct zone **ret_version);
 

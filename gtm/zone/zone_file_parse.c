@@ -15,7 +15,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/foreign_syntax.h"
 #include "gtm/zone/rdata_parse.h"
 #include "gtm/zone/record_types.h"
@@ -27,6 +26,7 @@
 
 enum {
 	MAX_ERRORS = 50,
+	MAX_SKIPPED = 1000,
 	MAX_WARNINGS = 20,
 	MAX_ROUTING_WARNINGS = 10,
 	MAX_MESSAGE = 768,
@@ -38,19 +38,15 @@ enum {
 	MAX_GENERATED_RECORDS = 64 * 65536, /* this and the next two: per zone */
 	MAX_GENERATED_MIB = 256,
 	MAX_REPEATED_MIB = 32, /* of files that are included more than once */
-	MAX_EXCESS = 8, /* a zone at this multiple of one of those limits is not loaded in part */
 	MAX_FILE_MIB = 4096,
 	TRIM_THRESHOLD_BYTES = 8 << 20,
 };
 
+enum { LOAD_AGAIN = 1 }; /* without the records whose conflicts showed when the zone was built */
+
 struct owner_name {
 	uint8_t at[ZONE_MAX_NAME];
-	size_t len;            /* 0: none yet */
-	bool is_reinterpreted; /* as in zone_pos */
-};
-
-struct expansion {
-	uint64_t loaded, total; /* without and with the skipped directives */
+	size_t len; /* 0: none yet */
 };
 
 struct zone_loader {
@@ -61,11 +57,11 @@ struct zone_loader {
 	struct buf *errors;
 	struct buf *included, *warnings; /* NULL: not wanted */
 	const struct zone_source *source;
-	unsigned n_errors, n_warnings, n_skipped;
-	bool has_reinterpreted;
-	bool is_dry_run;   /* records are skipped, and only exceeded limits are reported */
-	bool is_oversized; /* a limit is exceeded: reading stops */
-	struct expansion n_generated, generated_bytes, repeated_bytes;
+	unsigned n_errors, n_warnings;
+	struct buf *skipped; /* of struct zone_pos; shared by all attempts to load the zone */
+	bool is_dry_run;     /* records are skipped, and only exceeded limits are reported */
+	bool is_oversized;   /* a limit is exceeded: reading stops */
+	uint64_t n_generated, generated_bytes, repeated_bytes;
 	struct zone_file {
 		char *path;
 		dev_t device;
@@ -90,12 +86,12 @@ struct zone_loader {
 	struct buf routed; /* of struct zone_pos: the records with a routing comment of cli53 */
 };
 
-static bool is_routed_record(const struct zone_loader *loader, struct zone_pos pos)
+static bool has_zone_pos(const struct buf *list, struct zone_pos pos)
 {
-	const struct zone_pos *routed = (const void *)loader->routed.at;
+	const struct zone_pos *at = (const void *)list->at;
 
-	for (size_t i = 0; i < loader->routed.len / sizeof(pos); i++) {
-		if (routed[i].line == pos.line && routed[i].file == pos.file)
+	for (size_t i = 0; i < list->len / sizeof(pos); i++) {
+		if (at[i].line == pos.line && at[i].file == pos.file)
 			return true;
 	}
 	return false;
@@ -110,30 +106,35 @@ static void load_error_at(struct zone_pos pos, const char *reason, void *arg)
 	if (pos.line)
 		buf_printf(loader->errors, "%s:%u: %s%s\n", loader->files[pos.file].path, pos.line,
 			   reason,
-			   is_routed_record(loader, pos) ? "; " FOREIGN_SYNTAX_IMPORT_HINT : "");
+			   has_zone_pos(&loader->routed, pos) ? "; " FOREIGN_SYNTAX_IMPORT_HINT
+							      : "");
 	else
 		buf_printf(loader->errors, "%s: %s\n", loader->files[pos.file].path, reason);
 }
 
+/* As load_error_at(), for a line that can be left out without changing the meaning of others. */
 static void load_skip_at(struct zone_pos pos, const char *reason, void *arg)
 {
 	struct zone_loader *loader = arg;
 	char text[2 * MAX_MESSAGE];
 
-	snprintf(text, sizeof(text), "%s:%u: %s", loader->files[pos.file].path, pos.line ?: 1,
-		 reason);
-	if (!loader->source->may_skip)
+	if (!loader->source->skip_line || !pos.line || loader->skipped->failed) {
 		load_error_at(pos, reason, loader);
-	else if (loader->source->may_skip(text, loader->source->skip_arg))
-		loader->n_skipped++;
-	else
+		return;
+	}
+	if (loader->is_dry_run || has_zone_pos(loader->skipped, pos))
+		return;
+	buf_add(loader->skipped, span_of(&pos, sizeof(pos)));
+	snprintf(text, sizeof(text), "%s:%u: %s", loader->files[pos.file].path, pos.line, reason);
+	if (!loader->source->skip_line(text, loader->source->skip_arg))
 		loader->n_errors++;
 }
 
-#define load_error(loader, ...) load_fault(loader, false, __VA_ARGS__)
+#define load_error(loader, ...) load_fault(loader, load_error_at, __VA_ARGS__)
+#define load_skip(loader, ...)  load_fault(loader, load_skip_at, __VA_ARGS__)
 
-__attribute__((format(printf, 3, 4))) static void load_fault(struct zone_loader *loader,
-							     bool may_skip, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void
+load_fault(struct zone_loader *loader, zone_error_fn report, const char *fmt, ...)
 {
 	const char *cause = loader->entry ? foreign_syntax_cause(loader->entry) : NULL;
 	char text[MAX_MESSAGE];
@@ -143,7 +144,7 @@ __attribute__((format(printf, 3, 4))) static void load_fault(struct zone_loader 
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	(may_skip ? load_skip_at : load_error_at)(loader->pos, cause ? cause : text, loader);
+	report(loader->pos, cause ? cause : text, loader);
 }
 
 static void load_warn_at(struct zone_pos pos, const char *reason, void *arg)
@@ -189,23 +190,19 @@ static uint64_t mib_of(uint64_t bytes)
 	return (bytes + (1 << 20) - 1) >> 20;
 }
 
-/* False: the directive is skipped, or the zone is oversized. The dry run reports either. */
-static bool add_expansion(struct zone_loader *loader, struct expansion *sum, uint64_t amount,
-			  unsigned max, const char *what, const char *unit)
+/* False: the directive is skipped, or the zone is oversized. */
+static bool add_expansion(struct zone_loader *loader, uint64_t *sum, uint64_t amount, unsigned max,
+			  const char *what, const char *unit)
 {
 	const uint64_t limit =
 		span_starts(span_str(unit), SPAN_LIT("MiB")) ? (uint64_t)max << 20 : max;
-	const unsigned n_before = loader->n_errors;
 
-	sum->total += amount;
-	if (sum->loaded + amount <= limit) {
-		sum->loaded += amount;
+	if (*sum + amount <= limit) {
+		*sum += amount;
 		return true;
 	}
-	loader->is_oversized = !loader->source->may_skip || sum->total > limit * MAX_EXCESS;
-	if (loader->is_dry_run || loader->is_oversized)
-		load_fault(loader, !loader->is_oversized, OVER_LIMIT, what, max, unit);
-	loader->is_oversized |= loader->n_errors > n_before;
+	loader->is_oversized = !loader->source->skip_line;
+	load_skip(loader, OVER_LIMIT, what, max, unit);
 	return false;
 }
 
@@ -224,14 +221,13 @@ static bool read_zone_name(struct zone_loader *loader, const char *field, struct
 	char shown[ZONE_TEXT_SHOWN];
 	size_t len = zone_text_name(text, name_span(&loader->origin), wire);
 
-	name->is_reinterpreted = text.len < word.len || (loader->origin.is_reinterpreted &&
-							 !span_ends(text, SPAN_LIT(".")));
 	if (len == 0) {
-		bool may_skip = text.len < word.len && name == &loader->owner;
+		bool may_skip = loader->source->skip_line && name == &loader->owner;
 
 		if (may_skip) /* with the indented lines that follow */
 			name->len = 0;
-		load_fault(loader, may_skip, "%s: expected %s, found %s", field,
+		load_fault(loader, may_skip ? load_skip_at : load_error_at,
+			   "%s: expected %s, found %s", field,
 			   zone_text_parse_name(text, name_span(&loader->origin), wire, &len),
 			   zone_text_show(text, shown));
 		return false;
@@ -437,17 +433,6 @@ static struct span unquote_generate(struct zone_loader *loader, struct span type
 	return buf_span(scratch);
 }
 
-static void mark_reinterpreted(struct zone_loader *loader, struct span type)
-{
-	bool is_alias = zone_rdata_type(loader->rdata) == ZONE_ALIAS_TYPE;
-
-	loader->pos.is_reinterpreted = is_alias ? span_ieq(span_first(type, 4), SPAN_LIT("TYPE"))
-						: loader->owner.is_reinterpreted;
-	loader->has_reinterpreted |= loader->pos.is_reinterpreted;
-	if (is_alias && loader->source->has_generic_alias)
-		*loader->source->has_generic_alias |= loader->pos.is_reinterpreted;
-}
-
 /* `scratch` is for a record from $GENERATE, and NULL for any other. */
 static int read_zone_record(struct zone_loader *loader, struct span rest, bool has_owner,
 			    struct buf *scratch)
@@ -462,9 +447,9 @@ static int read_zone_record(struct zone_loader *loader, struct span rest, bool h
 	if (!read_rr_head(loader, &rest, &head))
 		return 0;
 	if (loader->owner.len == 0) {
-		load_fault(loader, loader->owner.is_reinterpreted,
-			   "the first record has no name; start the line with a name or \"@\", "
-			   "without indentation");
+		load_skip(loader,
+			  "the first record has no name; start the line with a name or \"@\", "
+			  "without indentation");
 		return 0;
 	}
 	const struct span data =
@@ -479,14 +464,15 @@ static int read_zone_record(struct zone_loader *loader, struct span rest, bool h
 		const char *message = zone_rdata_message(loader->rdata);
 
 		if (r == ZONE_RDATA_INVALID) {
-			load_fault(loader, data.at != rest.at, "%.*s: %s", SPAN_FMT(type), message);
+			load_skip(loader, "%.*s: %s", SPAN_FMT(type), message);
 			return 0;
 		}
 		load_warn(loader, "%.*s: %s", SPAN_FMT(type), message);
 	}
-	mark_reinterpreted(loader, head.type);
 	loader->last_ttl_s = head.has_ttl ? head.ttl_s : default_ttl(loader);
 	loader->has_last_ttl = true;
+	if (has_zone_pos(loader->skipped, loader->pos))
+		return 0;
 	return err_pass(add_loaded_record(loader, loader->last_ttl_s));
 }
 
@@ -621,26 +607,22 @@ static int read_generate(struct zone_loader *loader, struct span rest)
 		return 0;
 	}
 	rest = span_trim(rest);
-	unsigned n_before = loader->n_errors + loader->n_skipped;
+	unsigned n_before = loader->n_errors;
 	if (!count_generated(loader, range, rest, &line) || loader->is_dry_run)
 		return 0;
-	for (uint64_t i = range.first;
-	     r == 0 && i <= range.last && loader->n_errors + loader->n_skipped == n_before;
+	for (uint64_t i = range.first; r == 0 && i <= range.last && loader->n_errors == n_before;
 	     i += range.step) {
 		buf_reset(&line);
 		if (!zone_generate(rest, (uint32_t)i, &line) || line.failed)
-			/* For release 0.1.0, a backslash escaped a $ even if it was escaped itself.
-			 */
-			load_fault(loader, rest.len && memmem(rest.at, rest.len, "\\\\$", 3),
-				   "$GENERATE: expected $ or ${offset,width,base} with a result of "
-				   "0 or more, a width up to 64 and a base of d, o, x, X, n or N, "
-				   "in at most 64 KiB of text; found %s",
-				   zone_text_show(rest, shown));
+			load_skip(loader,
+				  "$GENERATE: expected $ or ${offset,width,base} with a result of "
+				  "0 or more, a width up to 64 and a base of d, o, x, X, n or N, "
+				  "in at most 64 KiB of text; found %s",
+				  zone_text_show(rest, shown));
 		else
 			r = read_zone_record(loader, buf_span(&line), true, &scratch);
 	}
 	loader->owner = owner;
-	loader->owner.is_reinterpreted = true;
 	return err_pass(r);
 }
 
@@ -735,11 +717,12 @@ static int register_zone_file(struct zone_loader *loader, const char *path, cons
 static bool count_zone_file(struct zone_loader *loader, const struct stat *st)
 {
 	for (size_t i = 0; i + 1 < loader->n_files; i++) {
-		if (is_same_zone_file(&loader->files[i], st))
-			return add_expansion(
-				loader, &loader->repeated_bytes, (uint64_t)st->st_size,
-				MAX_REPEATED_MIB,
-				"$INCLUDE: files that are included repeatedly add up to", "MiB");
+		if (!is_same_zone_file(&loader->files[i], st))
+			continue;
+		loader->pos.line = 1; /* only a position with a line can be skipped */
+		return add_expansion(
+			loader, &loader->repeated_bytes, (uint64_t)st->st_size, MAX_REPEATED_MIB,
+			"$INCLUDE: files that are included repeatedly add up to", "MiB");
 	}
 	return !exceeds_limit(loader, mib_of((uint64_t)st->st_size), MAX_FILE_MIB, "the file has",
 			      "MiB");
@@ -797,6 +780,7 @@ static int add_steered_names(struct zone_loader *loader, const struct zone_sourc
 static int load_and_build_zone(struct zone_loader *loader, const struct zone_source *source,
 			       struct zone **ret_zone)
 {
+	const size_t skipped_len = loader->skipped->len;
 	int r = zone_builder_new(name_span(&loader->origin), &loader->builder);
 
 	if (r == 0)
@@ -812,8 +796,6 @@ static int load_and_build_zone(struct zone_loader *loader, const struct zone_sou
 		return err_pass(r);
 	if (source->steering_replaces && source->n_steer)
 		zone_builder_remove_shadowed(loader->builder);
-	if (source->may_skip && loader->has_reinterpreted)
-		zone_builder_remove_conflicts(loader->builder, load_skip_at, loader);
 	if (!loader->n_errors && !loader->has_apex_soa && loader->stray_soa.name.len)
 		report_stray_soa(loader);
 	loader->pos = (struct zone_pos){ 0 };
@@ -821,18 +803,22 @@ static int load_and_build_zone(struct zone_loader *loader, const struct zone_sou
 	zone_builder_warn_by(loader->builder, load_warn_at);
 	if (loader->n_errors)
 		return err_new(-EINVAL);
-	return err_pass(
-		zone_builder_finish(TAKE(loader->builder), load_error_at, loader, ret_zone));
+	r = zone_builder_finish(TAKE(loader->builder), load_skip_at, loader, ret_zone);
+	if (r == -EINVAL && !loader->n_errors && loader->skipped->len > skipped_len)
+		return LOAD_AGAIN;
+	return err_pass(r);
 }
 
 static struct zone_loader *zone_loader_new(const struct zone_source *source,
-					   struct zone_input *main, struct buf *errors)
+					   struct zone_input *main, struct buf *errors,
+					   struct buf *skipped)
 {
 	struct zone_loader *loader = calloc(1, sizeof(*loader));
 
 	if (!loader)
 		return NULL;
 	loader->errors = errors;
+	loader->skipped = skipped;
 	loader->source = source;
 	loader->main = main;
 	loader->input_hash = zone_input_hash_settings(source);
@@ -862,14 +848,15 @@ static void zone_loader_drop(struct zone_loader **ref)
 static bool is_reusable(const struct zone_loader *loader)
 {
 	return !loader->source->sign && loader->source->warnings && !loader->n_errors &&
-	       !loader->n_skipped && !loader->n_warnings && !loader->routed.len &&
-	       !loader->has_reinterpreted;
+	       !loader->skipped->len && !loader->n_warnings && !loader->routed.len;
 }
 
-int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone)
+static int try_zone_load(const struct zone_source *source, struct buf *errors, struct buf *skipped,
+			 struct zone **ret_zone)
 {
 	CLEANUP(zone_input_fini) struct zone_input main = { 0 };
-	CLEANUP(zone_loader_drop) struct zone_loader *dry = zone_loader_new(source, &main, errors);
+	CLEANUP(zone_loader_drop)
+	struct zone_loader *dry = zone_loader_new(source, &main, errors, skipped);
 	const size_t included_len = source->included ? source->included->len : 0;
 
 	if (!dry)
@@ -881,7 +868,8 @@ int zone_load(const struct zone_source *source, struct buf *errors, struct zone 
 	if (r == 0 && is_reusable(dry) && source->before &&
 	    source->before->input_hash == dry->input_hash)
 		return err_pass(zone_input_reuse(source->before, ret_zone));
-	CLEANUP(zone_loader_drop) struct zone_loader *real = zone_loader_new(source, &main, errors);
+	CLEANUP(zone_loader_drop)
+	struct zone_loader *real = zone_loader_new(source, &main, errors, skipped);
 
 	if (!real)
 		return err_new(-ENOMEM);
@@ -894,5 +882,20 @@ int zone_load(const struct zone_source *source, struct buf *errors, struct zone 
 	r = load_and_build_zone(real, source, ret_zone);
 	if (r == 0 && is_reusable(real) && is_reusable(dry))
 		(*ret_zone)->input_hash = real->input_hash;
+	return err_pass(r);
+}
+
+int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone)
+{
+	const size_t warnings_len = source->warnings ? source->warnings->len : 0;
+	CLEANUP(buf_fini) struct buf skipped;
+	int r;
+
+	buf_init(&skipped, MAX_SKIPPED * sizeof(struct zone_pos));
+	do {
+		if (source->warnings)
+			source->warnings->len = warnings_len;
+		r = try_zone_load(source, errors, &skipped, ret_zone);
+	} while (r == LOAD_AGAIN);
 	return err_pass(r);
 }

@@ -26,15 +26,14 @@ struct zone_source {
 	/* Optional. Returns why an $INCLUDE of this path is refused, or NULL. */
 	const char *(*refuse_include)(const char *path, void *arg);
 	void *refuse_arg;
-	/* Optional. Reports an invalid line that release 0.1.0 loaded, as "file:line: text".
-	 * Returns true to skip the line, and false to fail the load. */
-	bool (*may_skip)(const char *message, void *arg);
+	/* Optional, for a file that cannot be corrected. Reports an invalid line as "file:line:
+	 * text". Returns true to load the zone without that line, and false to fail the load. */
+	bool (*skip_line)(const char *message, void *arg);
 	void *skip_arg;
 	/* Optional outputs, which are appended to even if the load fails. */
 	struct buf
 		*included; /* each $INCLUDE path, readable or not, with a NUL; paths may repeat */
-	struct buf *warnings;    /* lines of "file:line: text" */
-	bool *has_generic_alias; /* set if an ALIAS is written as TYPE65401 */
+	struct buf *warnings; /* lines of "file:line: text" */
 };
 
 /* Errors: -EINVAL, with "file:line: text" lines appended to `errors`; -ENOENT or another -errno if

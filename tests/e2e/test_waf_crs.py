@@ -124,21 +124,16 @@ def test_a_wrong_path_is_an_error(edge):
     assert "point crs_directory at an unpacked CRS release" in text and "copy crs-setup.conf.example" in text
 
 
-@pytest.mark.parametrize("text, listed", [
-    ('SecRule ARGS "@rx evil" "id:1,phase:2,deny"', "crs/rules/RESPONSE-999-EXCLUSION-RULES-AFTER-CRS.conf"),
-    ('SecRule ARGS "@rx other" "id:1,phase:2,deny"', "own.conf"),
-    ("SecGuardianLog x", "own.conf")], ids=["listed too", "same ID", "invalid"])
-def test_a_faulty_exclusion_file_is_reported_and_the_configured_rules_apply(tmp_path, text, listed):
+@pytest.mark.parametrize("text, listed, error", [
+    ('SecRule ARGS "@rx evil" "id:1,phase:2,deny"', "crs/rules/RESPONSE-999-EXCLUSION-RULES-AFTER-CRS.conf", "is duplicated"),
+    ('SecRule ARGS "@rx other" "id:1,phase:2,deny"', "own.conf", "is duplicated"),
+    ("SecGuardianLog x", "own.conf", "AFTER-CRS.conf")], ids=["listed too", "same ID", "invalid"])
+def test_a_faulty_exclusion_file_is_an_error(tmp_path, text, listed, error):
     edge = OneEdge(tmp_path, [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}, "guards": ["waf"]}])
     directory = edge.program.folder
     write_crs(directory / "crs", "3.3.7", NAMES["3.3.7"])
     (directory / "crs/rules/RESPONSE-999-EXCLUSION-RULES-AFTER-CRS.conf").write_text(text + "\n")
     (directory / "own.conf").write_text('SecRule ARGS "@rx evil" "id:1,phase:2,deny"\n')
-    edge.program.config["guards"] = [{"name": "waf", "waf": {"crs_directory": "crs", "rules": [listed]}}]
-    edge.program.write_config()
-    edge.start()
-    assert [status(edge, f"/?q={value}") for value in ("shoes", "evil", "level-one")] == [200, 403, 403]
-    report = edge.cluster.ctl("eu-west-1", "status")
-    assert "AFTER-CRS.conf" in report and "OK:" not in report, report
-    assert "is duplicated" in check(edge, [{"crs_directory": "crs", "rules": ["own.conf", "own.conf"]}], 78)
+    edge.program.config["guards"] = [{"name": "waf"}]
+    assert error in check(edge, [{"crs_directory": "crs", "rules": [listed]}], 78)
     edge.stop()

@@ -13,8 +13,8 @@ import pytest
 from clients import curl
 from mmdb import write_mmdb
 from program import ROOT, run_tool
-from test_rollouts_and_tokens import ADDRESS, Site, members_at
-from versions import CURRENT, EDGE, GTM, RELEASED
+from test_rollouts_and_tokens import ADDRESS, Site, members_at, page
+from versions import CURRENT, EDGE, GTM, RELEASED, stop
 from wait import until
 
 CONFIG = 78
@@ -79,9 +79,11 @@ def test_the_check_names_a_rule_that_would_fail_closed(site):
 
 
 @pytest.mark.parametrize("local, finding", [({"timeouts": {"drain_notice": "1s"}}, "`timeouts.drain_notice` has no effect"),
-                                            ({"guards": [{"name": "own", "access": [EMPTY_RULE]}]}, "empty")])
+                                            ({"guards": [{"name": "own", "access": [EMPTY_RULE]}]}, "empty"),
+                                            ({"guards": [{"name": "own", "basic": {"users": "users"}}]}, "the name is blank")])
 def test_the_check_names_a_local_key(site, local, finding):
     edge = site.members["edge-1"]
+    (edge.folder / "users").write_text(" :x\n")
     config, edge.config = edge.config, edge.config | local
     edge.write_config()
     said = check(site, "edge-1", 1)
@@ -109,6 +111,25 @@ def test_a_plan_names_the_fixes_and_one_revision_suits_both_versions(site):
     assert private_status("edge-1") == private_status("edge-2") == 200
     assert check(site, "edge-2", 0) == ""
     until(lambda: any(site.folder.glob("edge-2/rollout/current/.sealed/*")), "the release's secret has a copy")
+
+
+def test_a_stored_list_with_a_line_that_the_release_skips_closes_its_guard(site):
+    edge, directory = site.members["edge-2"], site.directory("first")
+    stop(site.members["edge-1"], edge)
+    until(lambda: sum(member["live"] for member in page("gtm-1", "/rollout")["members"]) == 1, "no edge can check", 60, 0.3)
+    (directory / "regions/eu-west/edge.yaml").write_text(SERVICES.replace("clients: [%s]", "lists: [staff]"))
+    (directory / "regions/eu-west/staff").write_text("# one\rcomment\n127.0.0.0/8\n")
+    site.ctl(RELEASED, "rollout", "apply", directory, "--wait", "--force")
+    RELEASED.start(edge)
+    until(lambda: page("edge-2", "/status")["invalid_entries"], "the release loads the revision", 60, 0.3)
+    assert private_status("edge-2") == 200
+    finding, = check(site, "edge-2", 1).splitlines()
+    assert "staff: line 2" in finding and finding.endswith("the guard refuses every request")
+    stop(edge)
+    CURRENT.start(edge)
+    assert private_status("edge-2") == 403
+    assert curl(f"http://{ADDRESS['edge-2']}:8080/").body == "first"
+    (directory / "regions/eu-west/staff").unlink()
 
 
 def test_a_replication_key_that_a_secondary_has_loses_its_permission(site):

@@ -40,7 +40,10 @@ static int read_plan_of_two(const char *zone, const char *other,
 		fclose(out);
 	}
 	buf_init(errors, 65536);
-	int r = gtm_config_read(conf, served, errors, ret_plan);
+	struct conf *parsed;
+	void *root;
+	assert_int_equal(conf_read_file(conf, &gtm_section, &parsed, &root), 0);
+	int r = gtm_config_compile(parsed, served, errors, ret_plan);
 	unlink(file);
 	unlink(conf);
 	rmdir(folder);

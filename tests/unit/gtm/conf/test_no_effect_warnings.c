@@ -10,7 +10,6 @@
 #include <cmocka.h>
 
 #include "core/base/small_file.h"
-#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/compiled.h"
 
 /* Each text is inserted into a configuration that has no warning. */
@@ -96,7 +95,6 @@ static void check_row(const struct row *row)
 		 or_empty(row->top));
 	assert_int_equal(small_file_path(directory, "gtm.yaml", path), 0);
 	assert_int_equal(conf_read_text(span_str(text), path, &gtm_section, &conf, &root), 0);
-	conf_tolerate_only(conf, NULL); /* as in a reload */
 	buf_init(&messages, 65536);
 	int r = gtm_config_compile(conf, NULL, &messages, &plan);
 	const char *said = buf_text(&messages);

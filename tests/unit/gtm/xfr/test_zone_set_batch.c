@@ -31,7 +31,10 @@ static struct gtm_config *read_plan(void)
 			c);
 	fclose(out);
 	buf_init(&errors, 65536);
-	assert_int_equal(gtm_config_read(path, NULL, &errors, &plan), GTM_CONFIG_OK);
+	struct conf *conf;
+	void *root;
+	assert_int_equal(conf_read_file(path, &gtm_section, &conf, &root), 0);
+	assert_int_equal(gtm_config_compile(conf, NULL, &errors, &plan), GTM_CONFIG_OK);
 	buf_fini(&errors);
 	unlink(path);
 	return plan;

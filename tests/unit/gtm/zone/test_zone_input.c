@@ -167,7 +167,7 @@ static void each_load_repeats_its_findings(void **state)
 					     HEAD "\"a..b\" A 192.0.2.1\n" };
 
 	(void)state;
-	source.may_skip = skip_line;
+	source.skip_line = skip_line;
 	for (size_t i = 0; i < 2 * ARRAY_LEN(texts); i++) {
 		put("zone", texts[i / 2]);
 		assert_false(reload());
