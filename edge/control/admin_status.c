@@ -88,8 +88,8 @@ static void on_edge_status_route(struct admin_request *request, void *arg)
 							&control->env.config->edge->node.capacity));
 		json_object_set_new(root, "certificates", edge_certificates_json(control));
 		json_object_set_new(root, "rescue", edge_rescue_json(control));
-		json_object_set_new(root, "primary", primary_publish_json(control));
-		json_object_set_new(root, "shared_cache", owner_publish_json(control));
+		json_object_set_new(root, "primary", primary_publish_json(&control->primary));
+		json_object_set_new(root, "shared_cache", owner_publish_json(&control->owners));
 	}
 	if (root && view)
 		json_object_set_new(root, "view", view_to_json(view));

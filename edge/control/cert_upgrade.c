@@ -11,20 +11,19 @@
 #include "core/base/error.h"
 #include "core/state/state_file.h"
 #include "core/tls/tls_dates.h"
-#include "edge/control/control_priv.h"
 
 enum { MAX_FILE_BYTES = 64 << 20, ID_BYTES = 17 };
 
-static void cert_upgrade_path(const struct edge_control *control, char *ret_path)
+static void cert_upgrade_path(const struct edge_env *env, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.certificates",
-		 control->env.initial->edge->process.takeover);
+		 env->initial->edge->process.takeover);
 }
 
 /* An object from the ID of each valid, or else each invalid, certificate to one of its names. */
-static json_t *certs_by_validity(const struct edge_control *control, bool is_valid)
+static json_t *certs_by_validity(const struct edge_env *env, const struct edge_certs *certs,
+				 bool is_valid)
 {
-	const struct edge_certs *certs = control->loader.served;
 	json_t *found = json_object();
 	char id[ID_BYTES];
 
@@ -32,7 +31,7 @@ static json_t *certs_by_validity(const struct edge_control *control, bool is_val
 		const struct cert_set *set = certs->sets[i];
 
 		for (size_t k = 0; set && k < cert_set_count(set); k++) {
-			if (cert_set_is_current(set, k, loop_wall_s(control->env.loop)) != is_valid)
+			if (cert_set_is_current(set, k, loop_wall_s(env->loop)) != is_valid)
 				continue;
 			snprintf(id, sizeof(id), "%016" PRIx64, cert_set_names_id(set, k));
 			json_set_span(
@@ -43,18 +42,18 @@ static json_t *certs_by_validity(const struct edge_control *control, bool is_val
 	return found;
 }
 
-void cert_upgrade_offer(const struct edge_control *control)
+void cert_upgrade_offer(const struct edge_env *env, const struct edge_certs *certs)
 {
 	CLEANUP(json_drop)
-	json_t *root = json_pack("{s:o}", "valid", certs_by_validity(control, true));
+	json_t *root = json_pack("{s:o}", "valid", certs_by_validity(env, certs, true));
 	char path[SMALL_FILE_PATH_MAX];
 
-	cert_upgrade_path(control, path);
+	cert_upgrade_path(env, path);
 	if (json_object_size(json_object_get(root, "valid")))
 		(void)state_file_save_json(&state_json_message, path, root);
 }
 
-int cert_upgrade_check(const struct edge_control *control)
+int cert_upgrade_check(const struct edge_env *env, const struct edge_certs *certs)
 {
 	char path[SMALL_FILE_PATH_MAX], why[160];
 	CLEANUP(buf_fini) struct buf text;
@@ -62,14 +61,14 @@ int cert_upgrade_check(const struct edge_control *control)
 	json_t *name;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	cert_upgrade_path(control, path);
-	if (!control->daemon.predecessor || state_file_load(&state_json_message, path, &text) < 0)
+	cert_upgrade_path(env, path);
+	if (!env->daemon->predecessor || state_file_load(&state_json_message, path, &text) < 0)
 		return 0;
 	(void)state_file_remove(&state_json_message, path); /* valid only for this upgrade */
 	CLEANUP(json_drop)
 	json_t *old = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
-	CLEANUP(json_drop) json_t *valid = certs_by_validity(control, true);
-	CLEANUP(json_drop) json_t *invalid = certs_by_validity(control, false);
+	CLEANUP(json_drop) json_t *valid = certs_by_validity(env, certs, true);
+	CLEANUP(json_drop) json_t *invalid = certs_by_validity(env, certs, false);
 
 	json_object_foreach (invalid, id, name) {
 		if (!json_object_get(json_object_get(old, "valid"), id) ||

@@ -5,9 +5,9 @@
  */
 #pragma once
 
-struct edge_control;
+#include "edge/conf/edge_env.h"
 
 /* In the old process, when the new one starts. */
-void cert_upgrade_offer(const struct edge_control *control);
+void cert_upgrade_offer(const struct edge_env *env, const struct edge_certs *certs);
 /* In the new process. Errors: -EKEYREJECTED, which is logged. */
-int cert_upgrade_check(const struct edge_control *control);
+int cert_upgrade_check(const struct edge_env *env, const struct edge_certs *certs);

@@ -15,7 +15,6 @@
 #include "edge/conf/probe_offer.h"
 #include "edge/control/bad_content.h"
 #include "edge/control/cache_stores.h"
-#include "edge/control/cache_upgrade.h"
 #include "edge/control/cert_upgrade.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
@@ -123,7 +122,7 @@ static void on_upgrade_call(json_int_t id, const json_t *call, void *arg)
 	else if (has_text(call, "call", "pause"))
 		purge_queue_pause(control->purge_queue, id);
 	else if (has_text(call, "call", "census"))
-		drain_traffic_serve_link(control, id, call);
+		drain_traffic_serve_link(&control->env, control->upgrade_link, id, call);
 }
 
 /* False: out of memory. The constructors only store their arguments, which may then be NULL. */
@@ -151,8 +150,11 @@ static int edge_init(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	control->self_check = self_check_new(control);
-	control->shutdown_wait = shutdown_wait_new(control);
-	if (!edge_init_purges(control) || !control->self_check || !control->shutdown_wait)
+	if (!control->self_check || !edge_init_purges(control))
+		return err_new(-ENOMEM);
+	control->shutdown_wait = shutdown_wait_new(&control->env, control->upgrade_link,
+						   control->purge_queue, control->cache_upgrade);
+	if (!control->shutdown_wait)
 		return err_new(-ENOMEM);
 	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 	if (r == 0)
@@ -208,7 +210,7 @@ static int edge_prepare(void *arg)
 	if (r == 0)
 		r = edge_start_ejector(control);
 	if (r == 0)
-		r = cert_upgrade_check(control);
+		r = cert_upgrade_check(&control->env, control->loader.served);
 	if (r == 0)
 		r = edge_restore_origins(control);
 	if (r == 0)
@@ -283,7 +285,7 @@ static int edge_start(void *arg)
 	cache_stores_apply(control->env.config, loop_wall_s(control->env.loop));
 	local_purge_start_sweep(control->local_purge);
 	cache_upgrade_receive(control->cache_upgrade);
-	control->follow = follow_publish_new(control);
+	control->follow = follow_publish_new(&control->env, &control->n_open);
 	r = control->follow ? edge_join_cluster(control) : err_new(-ENOMEM);
 	if (r == 0)
 		r = edge_acme_start(control);
@@ -293,7 +295,7 @@ static int edge_start(void *arg)
 		return err_pass(r);
 	edge_rescue_update(control); /* from the member cache, for the first request */
 	edge_probe_trust_update(control);
-	edge_guards_set_share(control);
+	region_share_apply(&control->env);
 	if (edge_conf_has_http3(control->env.config->edge))
 		listener_quic_warn_if_old();
 	r = edge_bind_sockets(control, control->env.config, &sockets);
@@ -405,7 +407,7 @@ static void edge_upgrade_begins(void *arg)
 	edge_usual_save(control);
 	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
-	cert_upgrade_offer(control);
+	cert_upgrade_offer(&control->env, control->loader.served);
 	purge_queue_upgrade_begins(control->purge_queue);
 	cache_upgrade_offer(control->cache_upgrade,
 			    cluster_purge_hand_over(control->cluster_purge));

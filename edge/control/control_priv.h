@@ -238,17 +238,10 @@ int edge_acme_add_routes(struct edge_control *control);
 int edge_acme_start(struct edge_control *control);
 void edge_acme_stop(struct edge_control *control);
 
-/* ---- region_limit_share.c ---- */
-
-/* Sets this edge's share of region-wide rate limits from the current view. */
-void edge_guards_set_share(const struct edge_control *control);
-
 /* ---- rescue_publish.c ---- */
 
 /* Owned by the caller. JSON null if rescue is off. */
 json_t *edge_rescue_json(const struct edge_control *control);
-/* An object of metrics, each given as its key, name and labels. Owned by the caller. */
-json_t *edge_counts_json(const char *const (*counts)[3], size_t n);
 void edge_rescue_init(struct edge_control *control);
 void edge_rescue_fini(struct edge_control *control);
 /* Fills in config->rescue, after joining the cluster. Errors: -ENOMEM, -EIO, -EINVAL (logged). */
@@ -257,12 +250,6 @@ int edge_rescue_prepare(struct edge_control *control, struct edge_config *config
 void edge_rescue_update(struct edge_control *control);
 /* Call once a second, with the load of the first n services. */
 void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n);
-
-/* ---- owner_publish.c ---- */
-
-/* Publishes the record unless `*sent` is its hash, which is 0 for an empty one. */
-void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct span record,
-		       uint64_t *sent);
 
 /* ---- probe_trust_publish.c ---- */
 

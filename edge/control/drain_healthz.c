@@ -89,7 +89,7 @@ static void apply_drains(struct edge_control *control)
 	edge_set_drain(control, DRAIN_BAD_CONTENT, flag_at(own, "bad_content"));
 	bad_content_update(control->bad_content, control->rescue.targets);
 	if (own && drain_left_s(control, own, "deadline_at_s") < 0)
-		drain_traffic_end(control, "");
+		drain_traffic_end(&control->env, control->upgrade_link, "");
 	if (origins && origin_edits_set_drains(control->edits, origins) && control->env.watch)
 		origin_watch_edited(control->env.watch);
 }
@@ -208,7 +208,7 @@ static void on_drains_timer(void *arg)
 	if (control->env.watch && daemon_is_settled(&control->daemon))
 		unfollow_retired_addresses(control);
 	edge_drains_gossip(control);
-	drain_traffic_follow_region(control);
+	drain_traffic_follow_region(&control->env, control->upgrade_link, control->rescue.targets);
 	loop_timer_set(&control->drains_timer,
 		       mono_add_ms(loop_now(control->env.loop), EXPIRY_CHECK_MS));
 }
@@ -413,7 +413,7 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	if (request->method == ADMIN_GET && admin_query(request, "traffic")) {
-		drain_traffic_serve(request, control);
+		drain_traffic_serve(request, &control->env, control->upgrade_link);
 		return;
 	}
 	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {

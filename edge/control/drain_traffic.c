@@ -6,15 +6,15 @@
 #include "edge/control/drain_traffic.h"
 
 #include "core/base/json_fields.h"
-#include "edge/control/control_priv.h"
-#include "edge/control/upgrade_link.h"
 #include "edge/fetch/open_traffic.h"
+#include "edge/worker/worker.h"
 
 enum { MAX_CLIENTS = 10 };
 
 struct census_mail {
 	struct mail mail;
-	struct edge_control *control;
+	const struct edge_env *env;
+	struct upgrade_link *link;
 	struct worker_context *ctx;   /* of the worker that has the mail; NULL: on its way back */
 	size_t n_visited;             /* workers */
 	struct admin_deferred *later; /* NULL: no admin request waits for the result */
@@ -25,8 +25,8 @@ struct census_mail {
 
 static json_t *census_json(const struct census_mail *msg)
 {
-	return json_pack("{s:b, s:I, s:I, s:O*}", "draining", edge_is_draining(&msg->control->env),
-			 "open", (json_int_t)msg->census.n_open, "finished",
+	return json_pack("{s:b, s:I, s:I, s:O*}", "draining", edge_is_draining(msg->env), "open",
+			 (json_int_t)msg->census.n_open, "finished",
 			 (json_int_t)msg->census.n_finished, "clients", msg->census.clients);
 }
 
@@ -51,32 +51,30 @@ static void census_finish(const json_t *old, void *arg)
 		if (json_array_size(msg->census.clients) < MAX_CLIENTS)
 			json_array_append_new(msg->census.clients, json_deep_copy(row));
 	}
-	if (msg->later && msg->control->daemon.admin) /* else admin_close() responds */
+	if (msg->later && msg->env->daemon->admin) /* else admin_close() responds */
 		admin_complete(msg->later, census_respond, msg);
 	if (msg->call_id)
-		upgrade_link_reply(msg->control->upgrade_link, UPGRADE_NEW, msg->call_id,
-				   census_json(msg));
+		upgrade_link_reply(msg->link, UPGRADE_NEW, msg->call_id, census_json(msg));
 	census_mail_free(msg);
 }
 
 /* An old process that cannot be asked has something open, or it would have exited. */
 static void census_ask_old_process(struct census_mail *msg)
 {
-	struct edge_control *control = msg->control;
 	json_t *call =
 		json_pack("{s:s, s:s, s:b, s:b}", "call", "census", "service", msg->service, "ends",
 			  msg->census.ends_streams, "clients", msg->census.clients != NULL);
 
-	if (upgrade_link_call(control->upgrade_link, UPGRADE_OLD, call, census_finish, msg))
+	if (upgrade_link_call(msg->link, UPGRADE_OLD, call, census_finish, msg))
 		return;
-	msg->census.n_open += purge_relay_has_old_process(&control->purge_relay);
+	msg->census.n_open += upgrade_link_has_relay(msg->link, UPGRADE_OLD);
 	census_finish(NULL, msg);
 }
 
 static void on_census_mail(struct mail *mail, bool dropped)
 {
 	struct census_mail *msg = CONTAINER_OF(mail, struct census_mail, mail);
-	struct daemon *daemon = &msg->control->daemon;
+	struct daemon *daemon = msg->env->daemon;
 
 	if (!dropped && msg->ctx) {
 		traffic_census_run(&msg->census, TAKE(msg->ctx));
@@ -93,70 +91,72 @@ static void on_census_mail(struct mail *mail, bool dropped)
 	}
 }
 
-static struct census_mail *census_mail_new(struct edge_control *control, const char *service)
+static struct census_mail *census_mail_new(const struct edge_env *env, struct upgrade_link *link,
+					   const char *service)
 {
 	struct census_mail *msg = calloc(1, sizeof(*msg) + strlen(service) + 1);
 
 	if (!msg)
 		return NULL;
 	msg->mail.fn = on_census_mail;
-	msg->control = control;
+	msg->env = env;
+	msg->link = link;
 	msg->census.service = memcpy(msg->service, service, strlen(service) + 1);
 	return msg;
 }
 
-void drain_traffic_end(struct edge_control *control, const char *service)
+void drain_traffic_end(const struct edge_env *env, struct upgrade_link *link, const char *service)
 {
-	struct census_mail *msg = census_mail_new(control, service);
+	struct census_mail *msg = census_mail_new(env, link, service);
 
 	if (!msg)
 		return;
 	msg->census.ends_streams = true;
-	mailbox_post(&control->daemon.mailbox, &msg->mail);
+	mailbox_post(&env->daemon->mailbox, &msg->mail);
 }
 
-void drain_traffic_end_idle(struct edge_control *control, mono_t since)
+void drain_traffic_end_idle(const struct edge_env *env, struct upgrade_link *link, mono_t since)
 {
-	struct census_mail *msg = census_mail_new(control, "");
+	struct census_mail *msg = census_mail_new(env, link, "");
 
 	if (!msg)
 		return;
 	msg->census.idle_since = since;
-	mailbox_post(&control->daemon.mailbox, &msg->mail);
+	mailbox_post(&env->daemon->mailbox, &msg->mail);
 }
 
-void drain_traffic_serve_link(struct edge_control *control, json_int_t id, const json_t *call)
+void drain_traffic_serve_link(const struct edge_env *env, struct upgrade_link *link, json_int_t id,
+			      const json_t *call)
 {
-	struct census_mail *msg = census_mail_new(control, string_at(call, "service"));
+	struct census_mail *msg = census_mail_new(env, link, string_at(call, "service"));
 
 	if (!msg) {
-		upgrade_link_reply(control->upgrade_link, UPGRADE_NEW, id,
-				   json_pack("{s:i}", "open", 1));
+		upgrade_link_reply(link, UPGRADE_NEW, id, json_pack("{s:i}", "open", 1));
 		return;
 	}
 	msg->call_id = id;
 	msg->census.ends_streams = flag_at(call, "ends");
 	msg->census.clients = flag_at(call, "clients") ? json_array() : NULL;
-	mailbox_post(&control->daemon.mailbox, &msg->mail);
+	mailbox_post(&env->daemon->mailbox, &msg->mail);
 }
 
 /* Routes from before a restart may be of a drain that has ended. */
-void drain_traffic_follow_region(struct edge_control *control)
+void drain_traffic_follow_region(const struct edge_env *env, struct upgrade_link *link,
+				 const struct target_snapshot *targets)
 {
 	/* After a binary upgrade they are no longer updated, and the new process follows them. */
-	const struct target_snapshot *targets =
-		control->daemon.has_successor ? NULL : control->rescue.targets;
-
-	for (size_t i = 0; targets && !targets->source.is_unconfirmed && i < targets->routes.n_rows;
-	     i++) {
+	if (env->daemon->has_successor || !targets || targets->source.is_unconfirmed)
+		return;
+	for (size_t i = 0; i < targets->routes.n_rows; i++) {
 		const char *name = targets->routes.rows[i].service;
 
 		if (span_starts(span_str(name), SPAN_LIT(RESCUE_DEADLINE_PREFIX)))
-			drain_traffic_end(control, name + strlen(RESCUE_DEADLINE_PREFIX));
+			drain_traffic_end(env, link, name + strlen(RESCUE_DEADLINE_PREFIX));
 	}
 }
 
-void drain_traffic_serve(struct admin_request *request, struct edge_control *control)
+void drain_traffic_serve(struct admin_request *request, const struct edge_env *env,
+			 struct upgrade_link *link)
 {
 	bool names_clients = strcmp(admin_query(request, "traffic"), "clients") == 0;
 
@@ -167,12 +167,12 @@ void drain_traffic_serve(struct admin_request *request, struct edge_control *con
 			   "requests");
 		return;
 	}
-	struct census_mail *msg = census_mail_new(control, admin_query(request, "service") ?: "");
+	struct census_mail *msg = census_mail_new(env, link, admin_query(request, "service") ?: "");
 	if (!msg || !(msg->later = admin_defer(request))) {
 		free(msg);
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
 	msg->census.clients = names_clients ? json_array() : NULL;
-	mailbox_post(&control->daemon.mailbox, &msg->mail);
+	mailbox_post(&env->daemon->mailbox, &msg->mail);
 }

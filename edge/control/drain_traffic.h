@@ -4,19 +4,19 @@
  */
 #pragma once
 
-#include "core/base/clock.h"
-#include "core/base/json.h"
-
-struct admin_request;
-struct edge_control;
+#include "edge/control/upgrade_link.h"
+#include "edge/rescue/target_selection.h"
 
 /* Ends the streams of a service; "": all, and TCP connections. Repeat it every second. */
-void drain_traffic_end(struct edge_control *control, const char *service);
+void drain_traffic_end(const struct edge_env *env, struct upgrade_link *link, const char *service);
 /* The same for each drain of this region that the GTMs report to be past its deadline. */
-void drain_traffic_follow_region(struct edge_control *control);
+void drain_traffic_follow_region(const struct edge_env *env, struct upgrade_link *link,
+				 const struct target_snapshot *targets);
 /* GET /drain?traffic=count|clients[&service=]. */
-void drain_traffic_serve(struct admin_request *request, struct edge_control *control);
+void drain_traffic_serve(struct admin_request *request, const struct edge_env *env,
+			 struct upgrade_link *link);
 /* See traffic_census.idle_since. */
-void drain_traffic_end_idle(struct edge_control *control, mono_t since);
+void drain_traffic_end_idle(const struct edge_env *env, struct upgrade_link *link, mono_t since);
 /* Serves the new process's call (upgrade_link.h). */
-void drain_traffic_serve_link(struct edge_control *control, json_int_t id, const json_t *call);
+void drain_traffic_serve_link(const struct edge_env *env, struct upgrade_link *link, json_int_t id,
+			      const json_t *call);

@@ -110,7 +110,7 @@ void edge_problems_report(struct problem_list *list, void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	edge_problems_report_certificates(control, list);
-	owner_publish_report(control, list);
+	owner_publish_report(&control->owners, list);
 	edge_problems_report_limits(&control->daemon, list);
 	if (!control->daemon.conf.cluster &&
 	    edge_is_draining(&control->env)) /* otherwise in the view */

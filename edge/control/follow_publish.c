@@ -9,8 +9,9 @@
 #include "cluster/codec/rpc_codec.h"
 #include "core/base/hash.h"
 #include "core/base/json_fields.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/owner_publish.h"
 #include "edge/follow/follow.h"
+#include "edge/worker/worker.h"
 
 enum {
 	MAX_GTMS = 8,
@@ -32,9 +33,8 @@ struct gtm_call {
 };
 
 struct follow_publish {
-	const struct edge_control *control;
-	struct daemon *daemon;
-	struct loop *loop;
+	const struct edge_env *env;
+	const _Atomic int64_t *n_open; /* client connections */
 	struct loop_timer timer;
 	struct follow_moves *moves; /* a reference; the workers have it too. NULL: none */
 	struct gtm_serial gtms[MAX_GTMS];
@@ -71,8 +71,8 @@ static void send_moves(struct follow_publish *publish, const json_t *list, mono_
 	moves->drained_since = publish->drained_since;
 	if (!moves->n && moves->drained_since.ns == MONO_NEVER.ns)
 		snapshot_unref(&TAKE(moves)->snapshot);
-	for (size_t i = 0; r == 0 && (moves || old) && i < publish->daemon->n_workers; i++)
-		r = edge_worker_set_moves(publish->daemon->workers[i],
+	for (size_t i = 0; r == 0 && (moves || old) && i < publish->env->daemon->n_workers; i++)
+		r = edge_worker_set_moves(publish->env->daemon->workers[i],
 					  moves ? &moves->snapshot : NULL);
 	snapshot_unref(old ? &old->snapshot : NULL);
 	publish->moves = moves;
@@ -83,7 +83,7 @@ static void send_moves(struct follow_publish *publish, const json_t *list, mono_
 
 static void finish_round(struct follow_publish *publish, mono_t now)
 {
-	const struct view *view = publish->daemon->view;
+	const struct view *view = publish->env->daemon->view;
 
 	if (publish->has_response && publish->asks_for_moves) {
 		publish->outs_from = publish->started;
@@ -109,7 +109,7 @@ static void on_moves_response(const struct rpc_response *response, void *arg)
 {
 	struct gtm_call *call = arg;
 	struct follow_publish *publish = call->publish;
-	const mono_t now = loop_now(publish->loop);
+	const mono_t now = loop_now(publish->env->loop);
 	char error[160];
 	CLEANUP(json_drop)
 	json_t *root = json_from(response->body, RPC_MAX_BODY_BYTES, error, sizeof(error));
@@ -166,14 +166,14 @@ static void add_questions(struct follow_publish *publish, struct buf *target, mo
 static void on_round_due(void *arg)
 {
 	struct follow_publish *publish = arg;
-	struct daemon *daemon = publish->daemon;
-	const struct node_conf *node = &publish->control->env.initial->edge->node;
-	const mono_t now = loop_now(publish->loop);
+	struct daemon *daemon = publish->env->daemon;
+	const struct node_conf *node = &publish->env->initial->edge->node;
+	const mono_t now = loop_now(publish->env->loop);
 	CLEANUP(buf_fini) struct buf target;
 
 	buf_init(&target, RPC_TARGET_MAX);
 	if (publish->n_pending || !publish->n_gtms || mono_before(now, publish->next_round_at) ||
-	    (publish->control->n_open == 0 && !publish->moves))
+	    (*publish->n_open == 0 && !publish->moves))
 		return;
 	buf_printf(&target, "/moves?edge=%s&region=%s%s&clients=", node->name, node->region,
 		   publish->is_stale ? "" : "&only=clients");
@@ -232,7 +232,7 @@ static void update_gtms(struct follow_publish *publish, const struct view *view)
 	const struct span list = span_of(publish->gtms, publish->n_gtms * sizeof(*publish->gtms));
 	uint64_t hash = hash_fixed(list, 0);
 
-	gossip_if_changed(publish->daemon->cluster, RECORD_MOVES,
+	gossip_if_changed(publish->env->daemon->cluster, RECORD_MOVES,
 			  self && self->gossip_role == GOSSIP_REPORTER ? list : SPAN_NONE,
 			  &publish->record_sent);
 	if (hash == publish->gtms_hash)
@@ -243,8 +243,8 @@ static void update_gtms(struct follow_publish *publish, const struct view *view)
 
 void follow_publish_tick(struct follow_publish *publish)
 {
-	bool is_drained = publish->control->env.drain_causes & DRAINS_WITH_RESCUE;
-	const mono_t now = loop_now(publish->loop);
+	bool is_drained = publish->env->drain_causes & DRAINS_WITH_RESCUE;
+	const mono_t now = loop_now(publish->env->loop);
 	bool has_changed = is_drained != (publish->drained_since.ns != MONO_NEVER.ns);
 
 	if (has_changed)
@@ -254,23 +254,22 @@ void follow_publish_tick(struct follow_publish *publish)
 			       dns_move_has_expired(&publish->moves->all[i].move, now);
 	if (has_changed)
 		send_moves(publish, NULL, now);
-	if (publish->daemon->cluster && publish->daemon->view) {
-		update_gtms(publish, publish->daemon->view);
+	if (publish->env->daemon->cluster && publish->env->daemon->view) {
+		update_gtms(publish, publish->env->daemon->view);
 		on_round_due(publish);
 	}
 }
 
-struct follow_publish *follow_publish_new(struct edge_control *control)
+struct follow_publish *follow_publish_new(const struct edge_env *env, const _Atomic int64_t *n_open)
 {
 	struct follow_publish *publish = calloc(1, sizeof(*publish));
 
 	if (!publish)
 		return NULL;
-	publish->control = control;
-	publish->daemon = &control->daemon;
-	publish->loop = control->env.loop;
+	publish->env = env;
+	publish->n_open = n_open;
 	publish->drained_since = MONO_NEVER;
-	loop_timer_init(&publish->timer, publish->loop, on_round_due, publish);
+	loop_timer_init(&publish->timer, publish->env->loop, on_round_due, publish);
 	return publish;
 }
 

@@ -5,11 +5,12 @@
  */
 #pragma once
 
-struct edge_control;
-struct follow_publish;
+#include "edge/conf/edge_env.h"
 
-struct follow_publish *follow_publish_new(struct edge_control *control); /* NULL: out of memory */
-void follow_publish_tick(struct follow_publish *publish);                /* once a second */
+/* NULL: out of memory. */
+struct follow_publish *follow_publish_new(const struct edge_env *env,
+					  const _Atomic int64_t *n_open);
+void follow_publish_tick(struct follow_publish *publish); /* once a second */
 /* Both accept NULL. Stop while the daemon's RPC exists, and free after the workers have ended. */
 void follow_publish_stop(struct follow_publish *publish);
 void follow_publish_free(struct follow_publish *publish);

@@ -55,5 +55,5 @@ void edge_write_gauges(struct metric_scrape *sheet, void *arg)
 	for (size_t i = 0; i < control->env.origins->n_pools; i++)
 		write_pool_gauges(sheet, &control->env.origins->pools[i]);
 	write_cache_gauges(sheet, control->env.config);
-	primary_publish_gauges(control, sheet);
+	primary_publish_gauges(&control->primary, sheet);
 }

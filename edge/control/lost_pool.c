@@ -186,34 +186,33 @@ static bool any_listener_loses_pool(struct pool_change change)
 	return false;
 }
 
-const struct pool_conf *lost_pool_find(const struct edge_control *control,
-				       const struct edge_config *config,
+const struct pool_conf *lost_pool_find(const struct edge_env *env, const struct edge_config *config,
 				       const struct origin_watch *watch)
 {
 	const struct edge_conf *next = config->edge;
 	struct pool_change change = {
-		.before = { .edge = control->env.config->edge,
-			    .watch = control->env.watch,
-			    .services = control->env.config->services },
+		.before = { .edge = env->config->edge,
+			    .watch = env->watch,
+			    .services = env->config->services },
 		.after = { .edge = next, .watch = watch, .services = config->services },
 	};
 
 	for (size_t i = 0; change.before.edge->n_listeners && i < next->n_pools; i++) {
 		/* The old source's list would hide the failure from a rollout's stages. */
-		if (control->env.is_provisional && origin_watch_loses_source(watch, i))
+		if (env->is_provisional && origin_watch_loses_source(watch, i))
 			return &next->pools[i];
 		if (origin_watch_has_addresses(watch, i))
 			continue;
 		change.pool = next->pools[i].name;
 		const struct origin_pool_info *running =
-			origin_view_pool(control->env.origins, change.pool);
+			origin_view_pool(env->origins, change.pool);
 		change.was_empty =
 			(running && !running->n_origins) || origin_watch_keeps_source(watch, i);
 		/* A new route's origins may come later. But a pool must not lose its addresses,
 		 * and a rollout, which can be forced, stops at a misspelt host name. */
 		change.blocks_new_routes =
 			!change.was_empty &&
-			(running || (control->env.is_provisional && next->pools[i].n_origins));
+			(running || (env->is_provisional && next->pools[i].n_origins));
 		if (any_service_loses_pool(change) || any_listener_loses_pool(change))
 			return &next->pools[i];
 	}

@@ -5,9 +5,9 @@
  */
 #pragma once
 
-#include "edge/control/control_priv.h"
+#include "edge/conf/edge_env.h"
+#include "edge/origin/origin_watch.h"
 
 /* `watch` is staged for `config`. NULL: the reload may take effect. */
-const struct pool_conf *lost_pool_find(const struct edge_control *control,
-				       const struct edge_config *config,
+const struct pool_conf *lost_pool_find(const struct edge_env *env, const struct edge_config *config,
 				       const struct origin_watch *watch);

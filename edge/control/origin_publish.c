@@ -63,7 +63,7 @@ void edge_origins_changed(struct edge_control *control)
 	if (r < 0)
 		LOG_ERROR("origins.judge", kv_err(r));
 	edge_save_addresses(control);
-	primary_publish_check(control);
+	primary_publish_check(&control->primary);
 	edge_report_services(control);
 }
 

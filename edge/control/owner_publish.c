@@ -11,13 +11,14 @@
 #include "core/metrics/metrics.h"
 #include "core/state/state_file.h"
 #include "daemon/problems/problem.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/primary_publish.h"
 #include "edge/predict/predict.h"
 
 enum { COLD_MS = 10 * 60 * 1000, MAX_ROWS_BYTES = 64 * 1024 * 1024 };
 
-void owner_publish_init(struct owner_publish *publish)
+void owner_publish_init(struct owner_publish *publish, const struct edge_env *env)
 {
+	publish->env = env;
 	buf_init(&publish->owners, (size_t)OWNER_REGION_BYTES + GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&publish->geofences, GEOFENCES_BUF_BYTES);
 	buf_init(&publish->last_geofences, GOSSIP_RECORD_MAX_BYTES);
@@ -62,9 +63,9 @@ static void add_shared_row(struct buf *out, const char *region, const char *serv
 }
 
 /* Returns true if a route has a shield. */
-static bool list_shared_rows(const struct edge_control *control, struct buf *out)
+static bool list_shared_rows(const struct owner_publish *publish, struct buf *out)
 {
-	const struct edge_conf *edge = control->env.config->edge;
+	const struct edge_conf *edge = publish->env->config->edge;
 	bool has_shield = false;
 
 	buf_reset(out);
@@ -78,7 +79,7 @@ static bool list_shared_rows(const struct edge_control *control, struct buf *out
 			if (cache->shield)
 				add_shared_row(out, cache->shield, service->name);
 			if (cache->share == CACHE_SHARE_REGION)
-				add_shared_row(out, control->env.initial->edge->node.region,
+				add_shared_row(out, publish->env->initial->edge->node.region,
 					       service->name);
 		}
 	}
@@ -130,25 +131,24 @@ static bool save_geofences(const char *path, struct span record)
 }
 
 /* `primary` needs no GTM, so its writes cannot wait for one, as fills do. Rollouts need one. */
-static bool cluster_may_have_gtm(const struct edge_control *control)
+static bool cluster_may_have_gtm(const struct owner_publish *publish)
 {
-	const struct view *view = control->daemon.view;
+	const struct view *view = publish->env->daemon->view;
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (view->members[i].roles & ROLE_GTM)
 			return true;
 	}
-	return view->is_joining || conf_is_managed(control->env.initial->conf);
+	return view->is_joining || conf_is_managed(publish->env->initial->conf);
 }
 
 /* Without a geofence, rescue, a shield or a primary, there is no file. */
-static void update_edge_geofences(struct edge_control *control, bool is_needed)
+static void update_edge_geofences(struct owner_publish *publish, bool is_needed)
 {
-	struct owner_publish *publish = &control->owners;
 	struct buf *last = &publish->last_geofences;
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (small_file_path(control->env.initial->edge->cluster.conf.identity, "geofences", path) <
+	if (small_file_path(publish->env->initial->edge->cluster.conf.identity, "geofences", path) <
 	    0)
 		return;
 	if (!publish->is_loaded) {
@@ -159,9 +159,9 @@ static void update_edge_geofences(struct edge_control *control, bool is_needed)
 		if (publish->is_saved && (r < 0 || last->len == 0))
 			geofences_set_unknown(last);
 	}
-	geofences_from_view(control->daemon.view, buf_span(last), &publish->geofences);
+	geofences_from_view(publish->env->daemon->view, buf_span(last), &publish->geofences);
 	struct span record = buf_span(&publish->geofences);
-	publish->lacks_gtm = !record.len && !last->len && !cluster_may_have_gtm(control);
+	publish->lacks_gtm = !record.len && !last->len && !cluster_may_have_gtm(publish);
 	if (record.len == 0)
 		return;
 	if (publish->is_saved ? !span_eq(record, buf_span(last)) : is_needed || record.len > 1)
@@ -184,22 +184,22 @@ static struct span shields_from_reporter(const struct view *view)
 	return SPAN_NONE;
 }
 
-static void update_edge_owners(struct edge_control *control, struct buf *shields)
+static void update_edge_owners(struct owner_publish *publish, struct span targets,
+			       struct buf *shields)
 {
-	struct owner_publish *publish = &control->owners;
-	const struct view *view = control->daemon.view;
+	const struct view *view = publish->env->daemon->view;
 	size_t n;
 	struct owner_row *rows = shared_rows(&publish->rows, &n);
 
 	buf_reset(&publish->owners);
 	for (size_t first = 0, end = 0; first < n; first = end) {
 		bool is_home =
-			strcmp(rows[first].region, control->env.initial->edge->node.region) == 0;
+			strcmp(rows[first].region, publish->env->initial->edge->node.region) == 0;
 
 		while (end < n && strcmp(rows[end].region, rows[first].region) == 0)
 			end++;
-		owner_record_add(is_home ? &publish->owners : shields, view,
-				 buf_span(&control->rescue.scratch), rows + first, end - first);
+		owner_record_add(is_home ? &publish->owners : shields, view, targets, rows + first,
+				 end - first);
 	}
 	if (n > 0)
 		buf_add(&publish->owners,
@@ -216,29 +216,28 @@ void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct sp
 		*sent = hash;
 }
 
-void owner_publish_update(struct edge_control *control)
+void owner_publish_update(struct owner_publish *publish, struct span targets)
 {
-	struct owner_publish *publish = &control->owners;
-	const struct view *view = control->daemon.view;
+	const struct view *view = publish->env->daemon->view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
-	bool needs_geofences = list_shared_rows(control, &publish->rows) ||
-			       primary_publish_is_wanted(control) ||
-			       control->env.config->rescue.budget;
+	bool needs_geofences = list_shared_rows(publish, &publish->rows) ||
+			       primary_publish_is_wanted(publish->env->config->edge) ||
+			       publish->env->config->rescue.budget;
 	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER;
 	bool is_owner = self && !self->draining && publish->rows.len;
 	struct buf shields;
 
 	if (is_owner && !publish->is_owner)
-		publish->cold_until = mono_add_ms(loop_now(control->env.loop), COLD_MS);
+		publish->cold_until = mono_add_ms(loop_now(publish->env->loop), COLD_MS);
 	publish->is_owner = is_owner;
 	buf_init(&shields, GOSSIP_RECORD_MAX_BYTES);
-	update_edge_geofences(control, needs_geofences);
-	update_edge_owners(control, &shields);
+	update_edge_geofences(publish, needs_geofences);
+	update_edge_owners(publish, targets, &shields);
 	bool has_readers = is_reporter || (needs_geofences && !view->is_regional);
-	gossip_if_changed(control->daemon.cluster, RECORD_GEOFENCES,
+	gossip_if_changed(publish->env->daemon->cluster, RECORD_GEOFENCES,
 			  has_readers ? buf_span(&publish->geofences) : SPAN_NONE,
 			  &publish->geofences_sent);
-	gossip_if_changed(control->daemon.cluster, RECORD_SHIELDS,
+	gossip_if_changed(publish->env->daemon->cluster, RECORD_SHIELDS,
 			  is_reporter ? buf_span(&shields) : SPAN_NONE, &publish->shields_sent);
 	buf_fini(&shields);
 }
@@ -259,14 +258,14 @@ static const struct {
 /* clang-format on */
 
 /* Appends the owners' names to `names`, unless that is NULL. */
-static enum sharing_state sharing_state_of(const struct edge_control *control,
+static enum sharing_state sharing_state_of(const struct owner_publish *publish,
 					   const struct owner_row *row, json_t *names)
 {
-	struct span record = buf_span(&control->owners.owners);
-	struct span geofences = buf_span(&control->owners.geofences);
+	struct span record = buf_span(&publish->owners);
+	struct span geofences = buf_span(&publish->geofences);
 	struct owner_region region;
 
-	if (!geofences_allow(geofences, row->service, control->env.initial->edge->node.region,
+	if (!geofences_allow(geofences, row->service, publish->env->initial->edge->node.region,
 			     row->region))
 		return geofences_are_known(geofences) ? SHARING_FENCED : SHARING_FENCES_UNKNOWN;
 	while (owner_record_next(&record, &region)) {
@@ -281,15 +280,15 @@ static enum sharing_state sharing_state_of(const struct edge_control *control,
 	return SHARING_NO_OWNER;
 }
 
-json_t *owner_publish_json(const struct edge_control *control)
+json_t *owner_publish_json(const struct owner_publish *publish)
 {
 	json_t *all = json_array();
 	size_t n;
-	const struct owner_row *rows = shared_rows(&control->owners.rows, &n);
+	const struct owner_row *rows = shared_rows(&publish->rows, &n);
 
 	for (size_t i = 0; i < n; i++) {
 		json_t *names = json_array();
-		enum sharing_state state = sharing_state_of(control, &rows[i], names);
+		enum sharing_state state = sharing_state_of(publish, &rows[i], names);
 
 		json_array_append_new(all,
 				      json_pack("{s:s, s:s, s:s, s:o}", "service", rows[i].service,
@@ -301,25 +300,25 @@ json_t *owner_publish_json(const struct edge_control *control)
 
 /* This edge's own region lacks owners only while it is drained or failing, which is listed already.
  * Behind a geofence, sharing within the region is the best that is possible. */
-void owner_publish_report(const struct edge_control *control, struct problem_list *list)
+void owner_publish_report(const struct owner_publish *publish, struct problem_list *list)
 {
-	const char *home = control->env.initial->edge->node.region;
+	const char *home = publish->env->initial->edge->node.region;
 	size_t n;
-	const struct owner_row *rows = shared_rows(&control->owners.rows, &n);
+	const struct owner_row *rows = shared_rows(&publish->rows, &n);
 
-	for (size_t i = 0; i < n && !control->daemon.view->is_joining; i++) {
+	for (size_t i = 0; i < n && !publish->env->daemon->view->is_joining; i++) {
 		const struct owner_row fallback = { .region = home, .service = rows[i].service };
 		enum sharing_state state = strcmp(rows[i].region, home) == 0
 						   ? SHARING_ACTIVE
-						   : sharing_state_of(control, &rows[i], NULL);
+						   : sharing_state_of(publish, &rows[i], NULL);
 		bool is_deliberate =
 			state == SHARING_FENCED &&
 			bsearch(&fallback, rows, n, sizeof(*rows), compare_shared_rows);
 		/* The shield's edges may get the revision in a later stage. */
 		bool is_early = state == SHARING_NO_OWNER &&
 				metric_read("meridian_rollout_in_progress", NULL) > 0 &&
-				(control->daemon.view->is_regional ||
-				 has_edge_in_region(control->daemon.view, rows[i].region));
+				(publish->env->daemon->view->is_regional ||
+				 has_edge_in_region(publish->env->daemon->view, rows[i].region));
 
 		if (state != SHARING_ACTIVE && !is_deliberate)
 			problem_add(list, is_early ? PROBLEM_INFO : PROBLEM_WARNING, "cache",

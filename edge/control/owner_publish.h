@@ -5,13 +5,8 @@
  */
 #pragma once
 
-#include "core/base/buf.h"
-#include "core/base/clock.h"
-#include "core/base/json.h"
-
-struct edge_control;
-struct service_conf;
-struct problem_list;
+#include "daemon/problems/problem.h"
+#include "edge/conf/edge_env.h"
 
 struct owner_publish {
 	struct buf owners;         /* cluster/records/owner_record.h; this edge's region is first */
@@ -21,15 +16,21 @@ struct owner_publish {
 	mono_t cold_until;         /* other edges may have newer objects for this edge's keys */
 
 	/* Private. */
+	const struct edge_env *env;
 	struct buf rows; /* struct owner_row, sorted: what the configuration shares */
 	uint64_t geofences_sent, shields_sent; /* hashes of the published records; 0: none */
 	bool is_loaded, is_saved, is_owner;
 };
 
-void owner_publish_init(struct owner_publish *publish);
+void owner_publish_init(struct owner_publish *publish, const struct edge_env *env);
 void owner_publish_fini(struct owner_publish *publish);
-/* Needs a view. Call it for each new view and configuration. */
-void owner_publish_update(struct edge_control *control);
+/* Needs a view. Call it for each new view and configuration, with the `last_targets` of
+ * rescue_routes_find(). */
+void owner_publish_update(struct owner_publish *publish, struct span targets);
 /* For /status: an array with the owners of each shared service in each region. */
-json_t *owner_publish_json(const struct edge_control *control);
-void owner_publish_report(const struct edge_control *control, struct problem_list *list);
+json_t *owner_publish_json(const struct owner_publish *publish);
+void owner_publish_report(const struct owner_publish *publish, struct problem_list *list);
+
+/* Publishes the record unless `*sent` is its hash, which is 0 for an empty one. */
+void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct span record,
+		       uint64_t *sent);

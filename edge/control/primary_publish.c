@@ -8,24 +8,24 @@
 #include "cluster/records/geofence_record.h"
 #include "cluster/records/primary_record.h"
 #include "core/base/obj.h"
-#include "edge/control/control_priv.h"
+#include "edge/rescue/target_snapshot.h"
 
 enum { TABLE_BYTES = 16 * GOSSIP_RECORD_MAX_BYTES };
 
 /* ---- this edge's checks ---- */
 
-static bool primary_is_local_member(const struct edge_control *control)
+static bool primary_is_local_member(const struct primary_publish *publish)
 {
-	return control->daemon.view && control->daemon.view->is_regional;
+	return publish->env->daemon->view && publish->env->daemon->view->is_regional;
 }
 
-static bool primary_check_passes(const struct edge_control *control,
+static bool primary_check_passes(const struct primary_publish *publish,
 				 const struct primary_conf *conf)
 {
-	const struct origin_pool_info *pool = origin_view_pool(control->env.origins, conf->pool);
+	const struct origin_pool_info *pool = origin_view_pool(publish->env->origins, conf->pool);
 
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
-		if (primary_checks_report(&control->primary.checks, conf, pool->origins[i].id)
+		if (primary_checks_report(&publish->checks, conf, pool->origins[i].id)
 			    .health.state == ORIGIN_UP)
 			return true;
 	}
@@ -34,22 +34,22 @@ static bool primary_check_passes(const struct edge_control *control,
 
 static void primary_gossip(void *arg)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct edge_conf *edge = control->env.config->edge;
-	const struct view *view = control->daemon.view;
+	struct primary_publish *publish = arg;
+	const struct edge_conf *edge = publish->env->config->edge;
+	const struct view *view = publish->env->daemon->view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	CLEANUP(buf_fini) struct buf record;
 
 	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
-	if (!control->daemon.cluster)
+	if (!publish->env->daemon->cluster)
 		return;
-	for (size_t i = 0; i < edge->n_services && !primary_is_local_member(control); i++) {
+	for (size_t i = 0; i < edge->n_services && !primary_is_local_member(publish); i++) {
 		const struct service_conf *service = &edge->services[i];
 		struct primary_row row = { PRIMARY_CHECK_FAILED, service->name, "", "" };
 
 		if (!service->primary.set)
 			continue;
-		if (primary_check_passes(control, &service->primary))
+		if (primary_check_passes(publish, &service->primary))
 			row.state = PRIMARY_CHECK_PASSED;
 		primary_record_add(&record, &row);
 	}
@@ -59,33 +59,31 @@ static void primary_gossip(void *arg)
 	if (self && self->gossip_role == GOSSIP_REPORTER) {
 		/* Other edges' services can overfill it. Readers ignore a row that is cut. */
 		primary_record_add(&record, &(struct primary_row){ PRIMARY_NONE, "", "", "" });
-		buf_add(&record, span_first(buf_span(&control->primary.table),
+		buf_add(&record, span_first(buf_span(&publish->table),
 					    GOSSIP_RECORD_MAX_BYTES - record.len));
 	}
-	gossip_if_changed(control->daemon.cluster, RECORD_PRIMARY, buf_span(&record),
-			  &control->primary.sent);
+	gossip_if_changed(publish->env->daemon->cluster, RECORD_PRIMARY, buf_span(&record),
+			  &publish->sent);
 }
 
-void primary_publish_check(struct edge_control *control)
+void primary_publish_check(struct primary_publish *publish)
 {
-	const struct edge_conf *edge = control->env.config->edge;
+	const struct edge_conf *edge = publish->env->config->edge;
 
-	if (control->primary.is_stopped)
+	if (publish->is_stopped)
 		return;
-	int r = primary_checks_update(&control->primary.checks, control->env.watch,
-				      control->env.origins, edge->services,
-				      primary_is_local_member(control) ? 0 : edge->n_services);
+	int r = primary_checks_update(&publish->checks, publish->env->watch, publish->env->origins,
+				      edge->services,
+				      primary_is_local_member(publish) ? 0 : edge->n_services);
 	if (r < 0) /* the next view tries again */
 		LOG_WARN("probe.failed", kv_str("server", "a primary"), kv_err(r));
-	primary_gossip(control);
+	primary_gossip(publish);
 }
 
 /* ---- the table ---- */
 
-bool primary_publish_is_wanted(const struct edge_control *control)
+bool primary_publish_is_wanted(const struct edge_conf *edge)
 {
-	const struct edge_conf *edge = control->env.config->edge;
-
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (edge->services[i].primary.set)
 			return true;
@@ -93,33 +91,32 @@ bool primary_publish_is_wanted(const struct edge_control *control)
 	return false;
 }
 
-static int64_t primary_now_ms(const struct edge_control *control)
+static int64_t primary_now_ms(const struct primary_publish *publish)
 {
-	return loop_now(control->env.loop).ns / NS_PER_MS;
+	return loop_now(publish->env->loop).ns / NS_PER_MS;
 }
 
-static void primary_note_change(struct edge_control *control, const struct primary_row *row,
+static void primary_note_change(struct primary_publish *publish, const struct primary_row *row,
 				json_t *changed_ms)
 {
-	json_t *at = json_object_get(control->primary.changed_ms, row->service);
+	json_t *at = json_object_get(publish->changed_ms, row->service);
 	struct primary_row old;
 
-	if (at && primary_record_find(buf_span(&control->primary.own), row->service, &old) &&
+	if (at && primary_record_find(buf_span(&publish->own), row->service, &old) &&
 	    old.state == row->state && strcmp(old.region, row->region) == 0) {
 		json_object_set(changed_ms, row->service, at);
 		return;
 	}
-	json_object_set_new(changed_ms, row->service, json_integer(primary_now_ms(control)));
+	json_object_set_new(changed_ms, row->service, json_integer(primary_now_ms(publish)));
 	LOG_INFO("primary.changed", kv_str("service", row->service),
 		 kv_str("state", primary_state_name(row->state)), kv_str("region", row->region),
 		 kv_str("other_region", row->other));
 }
 
 /* A service without a row has a check on its way to the view, unless reporters make the table. */
-static void primary_select_own(struct edge_control *control, enum primary_state missing)
+static void primary_select_own(struct primary_publish *publish, enum primary_state missing)
 {
-	const struct edge_conf *edge = control->env.config->edge;
-	struct primary_publish *publish = &control->primary;
+	const struct edge_conf *edge = publish->env->config->edge;
 	json_t *changed_ms = json_object();
 	struct buf own;
 
@@ -132,7 +129,7 @@ static void primary_select_own(struct edge_control *control, enum primary_state 
 			continue;
 		(void)primary_record_find(buf_span(&publish->table), row.service, &row);
 		primary_record_add(&own, &row);
-		primary_note_change(control, &row, changed_ms);
+		primary_note_change(publish, &row, changed_ms);
 	}
 	json_decref(publish->changed_ms);
 	publish->changed_ms = changed_ms;
@@ -141,27 +138,29 @@ static void primary_select_own(struct edge_control *control, enum primary_state 
 		publish->own = own;
 }
 
-void primary_publish_update(struct edge_control *control)
+void primary_publish_update(struct primary_publish *publish)
 {
-	struct primary_publish *publish = &control->primary;
-	const struct view *view = control->daemon.view;
+	const struct view *view = publish->env->daemon->view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
-	bool is_needed = primary_publish_is_wanted(control) ||
+	bool is_needed = primary_publish_is_wanted(publish->env->config->edge) ||
 			 (self && self->gossip_role == GOSSIP_REPORTER);
 
 	buf_reset(&publish->table);
 	bool has_source = is_needed && primary_record_resolve(view, &publish->table);
-	primary_select_own(control,
+	primary_select_own(publish,
 			   has_source && view->is_regional ? PRIMARY_PENDING : PRIMARY_NONE);
-	primary_publish_check(control);
+	primary_publish_check(publish);
 }
 
-void primary_publish_init(struct edge_control *control)
+void primary_publish_init(struct primary_publish *publish, const struct edge_env *env,
+			  const struct owner_publish *owners)
 {
-	control->primary.checks.on_change = primary_gossip;
-	control->primary.checks.arg = control;
-	buf_init(&control->primary.table, TABLE_BYTES);
-	buf_init(&control->primary.own, TABLE_BYTES);
+	publish->env = env;
+	publish->owners = owners;
+	publish->checks.on_change = primary_gossip;
+	publish->checks.arg = publish;
+	buf_init(&publish->table, TABLE_BYTES);
+	buf_init(&publish->own, TABLE_BYTES);
 }
 
 void primary_publish_stop(struct primary_publish *publish)
@@ -180,25 +179,25 @@ void primary_publish_fini(struct primary_publish *publish)
 
 /* ---- /status, problems and metrics ---- */
 
-static bool primary_own_row(const struct edge_control *control, size_t i,
+static bool primary_own_row(const struct primary_publish *publish, size_t i,
 			    struct primary_row *ret_row)
 {
-	const struct service_conf *service = &control->env.config->edge->services[i];
+	const struct service_conf *service = &publish->env->config->edge->services[i];
 
 	return service->primary.set &&
-	       primary_record_find(buf_span(&control->primary.own), service->name, ret_row);
+	       primary_record_find(buf_span(&publish->own), service->name, ret_row);
 }
 
-static json_t *primary_origins_json(const struct edge_control *control,
+static json_t *primary_origins_json(const struct primary_publish *publish,
 				    const struct primary_conf *conf)
 {
-	const struct origin_pool_info *pool = origin_view_pool(control->env.origins, conf->pool);
+	const struct origin_pool_info *pool = origin_view_pool(publish->env->origins, conf->pool);
 	json_t *origins = json_array();
 	char text[ADDR_TEXT_MAX];
 
-	for (size_t i = 0; pool && i < pool->n_origins && !primary_is_local_member(control); i++) {
+	for (size_t i = 0; pool && i < pool->n_origins && !primary_is_local_member(publish); i++) {
 		const struct check_report report =
-			primary_checks_report(&control->primary.checks, conf, pool->origins[i].id);
+			primary_checks_report(&publish->checks, conf, pool->origins[i].id);
 
 		json_array_append_new(origins,
 				      json_pack("{s:s, s:b, s:s}", "address",
@@ -209,7 +208,17 @@ static json_t *primary_origins_json(const struct edge_control *control,
 	return origins;
 }
 
-json_t *primary_publish_json(const struct edge_control *control)
+json_t *edge_counts_json(const char *const (*counts)[3], size_t n)
+{
+	json_t *object = json_object();
+
+	for (size_t i = 0; i < n; i++)
+		json_object_set_new(object, counts[i][0],
+				    json_integer(metric_read(counts[i][1], counts[i][2])));
+	return object;
+}
+
+json_t *primary_publish_json(const struct primary_publish *publish)
 {
 	static const char *const counts[][3] = {
 		{ "forwarded_writes", "meridian_edge_primary_forwarded_total", "kind=\"write\"" },
@@ -218,14 +227,14 @@ json_t *primary_publish_json(const struct edge_control *control)
 		{ "waiting", "meridian_edge_writes_waiting" },
 		{ "refused", "meridian_edge_writes_refused_total" },
 	};
-	const struct edge_conf *edge = control->env.config->edge;
+	const struct edge_conf *edge = publish->env->config->edge;
 	struct primary_row row;
 
-	if (!primary_publish_is_wanted(control))
+	if (!primary_publish_is_wanted(publish->env->config->edge))
 		return json_null();
 	json_t *services = json_array();
 	for (size_t i = 0; i < edge->n_services; i++) {
-		if (!primary_own_row(control, i, &row))
+		if (!primary_own_row(publish, i, &row))
 			continue;
 		json_array_append_new(
 			services,
@@ -233,23 +242,23 @@ json_t *primary_publish_json(const struct edge_control *control)
 				  primary_state_name(row.state), "region",
 				  row.region[0] ? row.region : NULL, "other_region",
 				  row.other[0] ? row.other : NULL, "origins",
-				  primary_origins_json(control, &edge->services[i].primary)));
+				  primary_origins_json(publish, &edge->services[i].primary)));
 	}
 	return json_pack("{s:o, s:o}", "requests", edge_counts_json(counts, ARRAY_LEN(counts)),
 			 "services", services);
 }
 
 /* It may be the primary. The reason is left out, because it has times that keep changing. */
-static void primary_report_silent(const struct edge_control *control,
+static void primary_report_silent(const struct primary_publish *publish,
 				  const struct primary_conf *conf, const char *service,
 				  struct problem_list *list)
 {
-	const struct origin_pool_info *pool = origin_view_pool(control->env.origins, conf->pool);
+	const struct origin_pool_info *pool = origin_view_pool(publish->env->origins, conf->pool);
 	char text[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
 		const struct check_report report =
-			primary_checks_report(&control->primary.checks, conf, pool->origins[i].id);
+			primary_checks_report(&publish->checks, conf, pool->origins[i].id);
 
 		if (report.down_reason[0] &&
 		    !span_starts(span_str(report.down_reason), SPAN_LIT("status "))) {
@@ -264,16 +273,16 @@ static void primary_report_silent(const struct edge_control *control,
 }
 
 /* Writes fail only once they have waited for `hold`. */
-static void primary_report_row(const struct edge_control *control, const struct primary_conf *conf,
-			       const struct primary_row *row, struct problem_list *list)
+static void primary_report_row(const struct primary_publish *publish,
+			       const struct primary_conf *conf, const struct primary_row *row,
+			       struct problem_list *list)
 {
-	const char *home = control->env.initial->edge->node.region;
-	struct span geofences =
-		control->owners.lacks_gtm ? geofences_none() : buf_span(&control->owners.geofences);
+	const char *home = publish->env->initial->edge->node.region;
+	struct span geofences = publish->owners->lacks_gtm ? geofences_none()
+							   : buf_span(&publish->owners->geofences);
 	enum primary_way way = primary_way_of(row, geofences, home);
-	int64_t age_ms =
-		primary_now_ms(control) -
-		json_integer_value(json_object_get(control->primary.changed_ms, row->service));
+	int64_t age_ms = primary_now_ms(publish) -
+			 json_integer_value(json_object_get(publish->changed_ms, row->service));
 	enum problem_severity held = age_ms > conf->hold_ms ? PROBLEM_CRITICAL : PROBLEM_INFO;
 
 	if (row->state == PRIMARY_CONFLICT)
@@ -297,32 +306,33 @@ static void primary_report_row(const struct edge_control *control, const struct 
 			    "outside its geofence",
 			    row->service, home, row->region);
 	if (row->state == PRIMARY_NONE && held == PROBLEM_CRITICAL)
-		primary_report_silent(control, conf, row->service, list);
+		primary_report_silent(publish, conf, row->service, list);
 	if (row->state != PRIMARY_CONFLICT && row->other[0])
-		problem_add(list, control->env.is_provisional ? PROBLEM_INFO : PROBLEM_WARNING,
+		problem_add(list, publish->env->is_provisional ? PROBLEM_INFO : PROBLEM_WARNING,
 			    "primary",
 			    "Service %s: region %s does not check for a primary, and keeps its "
 			    "writes; set `primary` on all of its edges",
 			    row->service, row->other);
 }
 
-void primary_publish_report(const struct edge_control *control, struct problem_list *list)
+void primary_publish_report(const struct primary_publish *publish, struct problem_list *list)
 {
 	struct primary_row row;
 
-	for (size_t i = 0; i < control->env.config->edge->n_services; i++) {
-		if (primary_own_row(control, i, &row))
-			primary_report_row(control, &control->env.config->edge->services[i].primary,
-					   &row, list);
+	for (size_t i = 0; i < publish->env->config->edge->n_services; i++) {
+		if (primary_own_row(publish, i, &row))
+			primary_report_row(publish,
+					   &publish->env->config->edge->services[i].primary, &row,
+					   list);
 	}
 }
 
-void primary_publish_gauges(const struct edge_control *control, struct metric_scrape *sheet)
+void primary_publish_gauges(const struct primary_publish *publish, struct metric_scrape *sheet)
 {
 	/* clang-format off */
 	static const struct metric_def def = { "meridian_edge_primary", METRIC_GAUGE, "Is 1 for each service with `primary`. The state is known, none, conflict or pending, and the region is the primary's." };
 	/* clang-format on */
-	struct span rows = buf_span(&control->primary.own);
+	struct span rows = buf_span(&publish->own);
 	struct primary_row row;
 
 	while (primary_record_next(&rows, &row))

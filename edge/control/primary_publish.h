@@ -5,14 +5,12 @@
  */
 #pragma once
 
-#include "core/base/json.h"
-#include "core/metrics/metrics.h"
-#include "daemon/problems/problem.h"
+#include "edge/control/owner_publish.h"
 #include "edge/origin/primary_check.h"
 
-struct edge_control;
-
 struct primary_publish {
+	const struct edge_env *env;
+	const struct owner_publish *owners; /* for the geofences */
 	struct primary_checks checks;
 	struct buf table;   /* of the cluster: cluster/records/primary_record.h */
 	struct buf own;     /* one row for each of this edge's services with `primary` */
@@ -21,15 +19,19 @@ struct primary_publish {
 	bool is_stopped;
 };
 
-void primary_publish_init(struct edge_control *control);
+void primary_publish_init(struct primary_publish *publish, const struct edge_env *env,
+			  const struct owner_publish *owners);
 void primary_publish_stop(struct primary_publish *publish); /* ends the checks for good */
 void primary_publish_fini(struct primary_publish *publish);
 /* Call when the origins or the configuration have changed. */
-void primary_publish_check(struct edge_control *control);
+void primary_publish_check(struct primary_publish *publish);
 /* Call when the view or the configuration has changed. It sets `table` and `own`. */
-void primary_publish_update(struct edge_control *control);
-bool primary_publish_is_wanted(const struct edge_control *control);
+void primary_publish_update(struct primary_publish *publish);
+bool primary_publish_is_wanted(const struct edge_conf *edge);
 
-json_t *primary_publish_json(const struct edge_control *control); /* JSON null without a primary */
-void primary_publish_report(const struct edge_control *control, struct problem_list *list);
-void primary_publish_gauges(const struct edge_control *control, struct metric_scrape *sheet);
+json_t *
+primary_publish_json(const struct primary_publish *publish); /* JSON null without a primary */
+void primary_publish_report(const struct primary_publish *publish, struct problem_list *list);
+void primary_publish_gauges(const struct primary_publish *publish, struct metric_scrape *sheet);
+/* An object of metrics, each given as its key, name and labels. Owned by the caller. */
+json_t *edge_counts_json(const char *const (*counts)[3], size_t n);

@@ -58,17 +58,7 @@ void purge_relay_adopt(struct purge_relay *relay, int fd)
 		purge_relay_send(relay, NULL, 0);
 }
 
-bool purge_relay_has_old_process(const struct purge_relay *relay)
-{
-	return relay->old_fd >= 0 && poll(&(struct pollfd){ .fd = relay->old_fd }, 1, 0) == 0;
-}
-
 /* ---- the old process ---- */
-
-bool purge_relay_has_new_process(const struct purge_relay *relay)
-{
-	return relay->new_fd >= 0;
-}
 
 /* Later purges cannot reach this process, nor any older one. */
 static void purge_relay_fail(struct purge_relay *relay)

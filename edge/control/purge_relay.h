@@ -20,8 +20,6 @@ struct purge_relay {
 void purge_relay_adopt(struct purge_relay *relay, int fd);
 void purge_relay_accept(struct purge_relay *relay, int fd);
 void purge_relay_start(struct purge_relay *relay); /* in the old process, once the new serves */
-bool purge_relay_has_new_process(const struct purge_relay *relay);
-bool purge_relay_has_old_process(const struct purge_relay *relay);
 /* Call it before a purge is confirmed, with the count from edge_purge(). If `purge` is NULL, any
  * object may have been purged. */
 void purge_relay_send(struct purge_relay *relay, const struct edge_purge *purge,

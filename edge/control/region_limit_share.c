@@ -9,7 +9,6 @@
 
 #include "cluster/channel/limit_channel.h"
 #include "core/base/obj.h"
-#include "edge/control/control_priv.h"
 #include "edge/guard/rate_bandwidth_limits.h"
 
 static bool is_live_edge_in_region(const struct view_member *member, const char *region)
@@ -58,13 +57,13 @@ static void share_cluster_limits(const struct edge_config *config, struct cluste
 }
 
 /* Runs at the start, once a second, and after a reload. */
-void edge_guards_set_share(const struct edge_control *control)
+void region_share_apply(const struct edge_env *env)
 {
-	const struct edge_config *config = control->env.config;
-	uint32_t share = region_share(control->daemon.view);
+	const struct edge_config *config = env->config;
+	uint32_t share = region_share(env->daemon->view);
 
 	for (size_t i = 0; i < config->edge->n_guards; i++)
 		guard_set_share(config->guards[i], share);
-	if (control->daemon.cluster)
-		share_cluster_limits(config, control->daemon.cluster);
+	if (env->daemon->cluster)
+		share_cluster_limits(config, env->daemon->cluster);
 }

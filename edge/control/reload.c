@@ -260,7 +260,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	local_purge_start_sweep(control->local_purge);
 	edge_tracing_apply(control);
 	mark_configured_log_writers(control);
-	edge_guards_set_share(control);
+	region_share_apply(&control->env);
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
 		r = edge_worker_set_config(control->daemon.workers[i], config, control->env.origins,
 					   sockets);
@@ -385,9 +385,10 @@ static bool edge_reload_decide(struct edge_control *control, struct edge_reload_
 
 	if (may_wait && !origin_watch_is_ready(job->watch))
 		return false;
-	const struct pool_conf *lost = reload_may_refuse(control->daemon.reload)
-					       ? lost_pool_find(control, job->config, job->watch)
-					       : NULL;
+	const struct pool_conf *lost =
+		reload_may_refuse(control->daemon.reload)
+			? lost_pool_find(&control->env, job->config, job->watch)
+			: NULL;
 	if (lost && may_wait &&
 	    !origin_watch_pool_answered(job->watch, (size_t)(lost - edge->pools)))
 		return false;

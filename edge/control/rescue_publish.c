@@ -19,7 +19,7 @@ static void report_rescue_problems(struct problem_list *list, void *arg)
 
 	if (control->rescue.targets && control->env.config->rescue.budget)
 		rescue_port_check_report(control->rescue.targets, list);
-	primary_publish_report(control, list);
+	primary_publish_report(&control->primary, list);
 }
 
 void edge_rescue_init(struct edge_control *control)
@@ -27,8 +27,8 @@ void edge_rescue_init(struct edge_control *control)
 	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
 	control->rescue.problems = (struct problem_source){ report_rescue_problems, control, NULL };
 	problem_source_add(&control->rescue.problems);
-	owner_publish_init(&control->owners);
-	primary_publish_init(control);
+	owner_publish_init(&control->owners, &control->env);
+	primary_publish_init(&control->primary, &control->env, &control->owners);
 }
 
 void edge_rescue_fini(struct edge_control *control)
@@ -194,10 +194,10 @@ void edge_rescue_update(struct edge_control *control)
 		control->rescue.confirm_until =
 			mono_add_ms(loop_now(control->env.loop), CONFIRM_ROUTES_MS);
 	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
-	primary_publish_update(control);
+	primary_publish_update(&control->primary);
 	int found = rescue_routes_find(control->daemon.view, buf_span(&control->primary.table),
 				       &control->rescue.scratch, &routes);
-	owner_publish_update(control);
+	owner_publish_update(&control->owners, buf_span(&control->rescue.scratch));
 	int r = update_rescue_targets(control, found < 0 ? SPAN_NONE : buf_span(&routes));
 	if (r == 0)
 		r = found < 0 ? found : publish_rescue_routes(control, buf_span(&routes));
@@ -227,16 +227,6 @@ static json_t *rescue_targets_json(const struct target_snapshot *snapshot,
 		rescue_port_check_describe(snapshot, region, json_array_get(targets, i));
 	}
 	return targets;
-}
-
-json_t *edge_counts_json(const char *const (*counts)[3], size_t n)
-{
-	json_t *object = json_object();
-
-	for (size_t i = 0; i < n; i++)
-		json_object_set_new(object, counts[i][0],
-				    json_integer(metric_read(counts[i][1], counts[i][2])));
-	return object;
 }
 
 json_t *edge_rescue_json(const struct edge_control *control)

@@ -15,11 +15,7 @@
 #include "cluster/codec/rpc_codec.h"
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
-#include "edge/control/cache_upgrade.h"
-#include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
-#include "edge/control/purge_queue.h"
-#include "edge/control/upgrade_link.h"
 
 enum {
 	STEP_MS = 250,
@@ -33,7 +29,10 @@ enum {
 };
 
 struct shutdown_wait {
-	struct edge_control *control;
+	const struct edge_env *env;
+	struct upgrade_link *link;
+	const struct purge_queue *purges;
+	struct cache_upgrade *cache;
 	mono_t out_of_dns_at; /* when the edge began to drain; MONO_NEVER: it does not */
 	mono_t stop_at;       /* when it got SIGTERM, or closed its listeners after that */
 	mono_t draining_at, ask_at;
@@ -44,7 +43,7 @@ struct shutdown_wait {
 
 static const struct timeouts_conf *wait_timeouts(const struct shutdown_wait *wait)
 {
-	return &wait->control->env.config->edge->timeouts;
+	return &wait->env->config->edge->timeouts;
 }
 
 static int64_t shutdown_limit_ms(const struct shutdown_wait *wait)
@@ -56,12 +55,12 @@ static int64_t shutdown_limit_ms(const struct shutdown_wait *wait)
 
 void shutdown_wait_view_changed(struct shutdown_wait *wait)
 {
-	const struct view *view = wait->control->daemon.view;
+	const struct view *view = wait->env->daemon->view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
 
-	wait->out_of_dns_at = self && self->draining ? mono_min(wait->out_of_dns_at,
-								loop_now(wait->control->env.loop))
-						     : MONO_NEVER;
+	wait->out_of_dns_at = self && self->draining
+				      ? mono_min(wait->out_of_dns_at, loop_now(wait->env->loop))
+				      : MONO_NEVER;
 }
 
 /* A local member of a large region lists no GTM. A dead one may only be cut off from this edge. */
@@ -92,7 +91,7 @@ static void on_gtm_status(const struct rpc_response *response, void *arg)
 		int64_t ttl_ms = MIN(number_at(name, "ttl_s"), MAX_TTL_MS / MS_PER_S) * MS_PER_S;
 
 		JSON_EACH (site, json_object_get(name, "regions")) {
-			if (has_text(site, "region", wait->control->env.initial->edge->node.region))
+			if (has_text(site, "region", wait->env->initial->edge->node.region))
 				wait->ttl_ms = MAX(wait->ttl_ms, ttl_ms);
 		}
 	}
@@ -102,7 +101,7 @@ static void on_gtm_status(const struct rpc_response *response, void *arg)
 /* Returns when the last DNS answer with this edge expires. */
 static mono_t dns_expires_at(struct shutdown_wait *wait, mono_t now)
 {
-	const struct daemon *daemon = &wait->control->daemon;
+	const struct daemon *daemon = wait->env->daemon;
 	const struct rpc_request request = { "@gtm", ADMIN_GET, .target = "/status" };
 
 	/* `meridianctl restart` has waited already. */
@@ -132,29 +131,28 @@ static int64_t notice_step(struct shutdown_wait *wait, mono_t now)
 
 /* ---- open requests ---- */
 
-static bool is_all_done(const struct edge_control *control)
+static bool is_all_done(const struct shutdown_wait *wait)
 {
-	if (!daemon_is_drained(&control->daemon) || !purge_queue_is_empty(control->purge_queue))
+	if (!daemon_is_drained(wait->env->daemon) || !purge_queue_is_empty(wait->purges))
 		return false;
-	return control->daemon.has_successor ||
-	       !upgrade_link_is_open(control->upgrade_link, UPGRADE_OLD);
+	return wait->env->daemon->has_successor || !upgrade_link_is_open(wait->link, UPGRADE_OLD);
 }
 
 /* The relay also closes when it overflows, and release 0.4.0 has no link. */
-static bool is_orphaned(const struct edge_control *control)
+static bool is_orphaned(const struct shutdown_wait *wait)
 {
-	if (!control->daemon.has_successor)
+	if (!wait->env->daemon->has_successor)
 		return false;
-	return !upgrade_link_is_open(control->upgrade_link, UPGRADE_NEW) &&
-	       !purge_relay_has_new_process(&control->purge_relay);
+	return !upgrade_link_is_open(wait->link, UPGRADE_NEW) &&
+	       !upgrade_link_has_relay(wait->link, UPGRADE_NEW);
 }
 
 /* No new request arrives any more, and the new process needs the memory. */
 static void drop_caches(struct shutdown_wait *wait)
 {
-	const struct edge_config *config = wait->control->env.config;
+	const struct edge_config *config = wait->env->config;
 
-	cache_upgrade_transfer(wait->control->cache_upgrade);
+	cache_upgrade_transfer(wait->cache);
 	for (size_t i = 0; i < config->edge->n_stores; i++)
 		cache_abandon(config->caches[i]);
 	malloc_trim(0);
@@ -163,19 +161,18 @@ static void drop_caches(struct shutdown_wait *wait)
 
 static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 {
-	struct edge_control *control = wait->control;
-	const struct daemon *daemon = &control->daemon;
+	const struct daemon *daemon = wait->env->daemon;
 	int64_t drain_ms = wait_timeouts(wait)->drain_ms;
 
 	if (wait->draining_at.ns == MONO_NEVER.ns) {
 		wait->draining_at = now;
 		wait->stop_at = MONO_NEVER;
 	}
-	if (is_all_done(control))
+	if (is_all_done(wait))
 		return 0;
 	/* At every step, because a process that leaves passes on a still older one. */
 	if (daemon->is_stopping && !daemon->has_successor)
-		upgrade_link_tell_old(control->upgrade_link, "stop");
+		upgrade_link_tell_old(wait->link, "stop");
 	if (daemon->is_stopping)
 		wait->stop_at = mono_min(wait->stop_at, now);
 	int64_t stopping_ms = daemon->is_stopping ? mono_diff_ms(now, wait->stop_at) : -1;
@@ -188,7 +185,7 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 		return LAST_STEP_MS;
 	if (mono_diff_ms(now, wait->draining_at) < drain_ms)
 		return STEP_MS;
-	if (is_orphaned(control)) {
+	if (is_orphaned(wait)) {
 		LOG_WARN("takeover.orphaned",
 			 kv_str("msg", "the new process has ended, so this old one closes its "
 				       "connections and frees the ports"));
@@ -196,25 +193,30 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 	}
 	if (daemon->has_successor && !wait->is_cache_dropped)
 		drop_caches(wait);
-	drain_traffic_end_idle(control,
+	drain_traffic_end_idle(wait->env, wait->link,
 			       stopping_ms >= drain_ms ? MONO_NEVER : mono_add_ms(now, -drain_ms));
 	return MS_PER_S;
 }
 
 int64_t shutdown_wait_step(struct shutdown_wait *wait)
 {
-	mono_t now = loop_now(wait->control->env.loop);
+	mono_t now = loop_now(wait->env->loop);
 
-	return wait->control->daemon.phase == DAEMON_NOTICE ? notice_step(wait, now)
-							    : draining_step(wait, now);
+	return wait->env->daemon->phase == DAEMON_NOTICE ? notice_step(wait, now)
+							 : draining_step(wait, now);
 }
 
-struct shutdown_wait *shutdown_wait_new(struct edge_control *control)
+struct shutdown_wait *shutdown_wait_new(const struct edge_env *env, struct upgrade_link *link,
+					const struct purge_queue *purges,
+					struct cache_upgrade *cache)
 {
 	struct shutdown_wait *wait = malloc(sizeof(*wait));
 
 	if (wait)
-		*wait = (struct shutdown_wait){ .control = control,
+		*wait = (struct shutdown_wait){ .env = env,
+						.link = link,
+						.purges = purges,
+						.cache = cache,
 						.out_of_dns_at = MONO_NEVER,
 						.stop_at = MONO_NEVER,
 						.draining_at = MONO_NEVER,

@@ -5,13 +5,14 @@
  */
 #pragma once
 
-#include <stdint.h>
+#include "edge/control/cache_upgrade.h"
+#include "edge/control/purge_queue.h"
 
-struct edge_control;
-struct shutdown_wait;
-
-struct shutdown_wait *shutdown_wait_new(struct edge_control *control); /* NULL: out of memory */
-void shutdown_wait_free(struct shutdown_wait *wait);                   /* accepts NULL */
+/* NULL: out of memory. */
+struct shutdown_wait *shutdown_wait_new(const struct edge_env *env, struct upgrade_link *link,
+					const struct purge_queue *purges,
+					struct cache_upgrade *cache);
+void shutdown_wait_free(struct shutdown_wait *wait); /* accepts NULL */
 void shutdown_wait_view_changed(struct shutdown_wait *wait);
 /* One step of the phase NOTICE or DRAINING. Returns the time until the next; 0: the phase ends. */
 int64_t shutdown_wait_step(struct shutdown_wait *wait);

@@ -120,6 +120,15 @@ bool upgrade_link_is_open(const struct upgrade_link *link, enum upgrade_peer to)
 	return link->ends[to].fd >= 0;
 }
 
+bool upgrade_link_has_relay(const struct upgrade_link *link, enum upgrade_peer to)
+{
+	struct pollfd old = { .fd = link->relay->old_fd };
+
+	if (to == UPGRADE_NEW)
+		return link->relay->new_fd >= 0;
+	return old.fd >= 0 && poll(&old, 1, 0) == 0;
+}
+
 static void link_end_take_reply(struct link_end *end, const json_t *reply)
 {
 	for (size_t i = 0; i < UPGRADE_MAX_CALLS; i++) {

@@ -33,6 +33,7 @@ void upgrade_link_reply(struct upgrade_link *link, enum upgrade_peer to, json_in
 /* A call without a reply, which reaches all older processes: "stop" or "reopen". */
 void upgrade_link_tell_old(struct upgrade_link *link, const char *notice);
 bool upgrade_link_is_open(const struct upgrade_link *link, enum upgrade_peer to);
+bool upgrade_link_has_relay(const struct upgrade_link *link, enum upgrade_peer to);
 
 /* ---- the new process ---- */
 
