@@ -233,9 +233,9 @@ static void fail_pools_request(struct admin_request *request, const char *what, 
 	admin_fail(request, 500, text);
 }
 
-static void save_pools_change(struct admin_request *request, const struct edge_control *control)
+static void save_pools_change(struct admin_request *request)
 {
-	int r = edge_save_origin_edits(control);
+	int r = edge_save_origin_edits();
 
 	if (r < 0)
 		LOG_ERROR("origin.unsaved", kv_err(r),
@@ -266,7 +266,7 @@ static void apply_pools_request(struct admin_request *request, struct edge_contr
 		LOG_INFO("origin.by-hand", kv_str("pool", edit->pool),
 			 kv_str("server", edit->address),
 			 kv_str("change", origin_change_name(origin_change_of(request))));
-		save_pools_change(request, control);
+		save_pools_change(request);
 		return;
 	case ORIGIN_NO_POOL:
 		admin_fail(request, 404, "no pool has this name");

@@ -13,10 +13,7 @@
 
 #include "core/admin/scopes.h"
 #include "core/base/error.h"
-#include "core/base/small_file.h"
-#include "core/state/state_file.h"
-
-enum { MAX_FILE_BYTES = 1 << 20 };
+#include "core/state/saved_state.h"
 
 struct bad_content {
 	const struct edge_env *env;
@@ -34,45 +31,32 @@ struct bad_drain {
 
 /* ---- the stamps ---- */
 
-static bool bad_content_path(const struct bad_content *content, char *ret_path)
+static json_t *bad_content_to_json(void *content)
 {
-	const struct edge_conf *edge = content->env->initial->edge;
-	const char *dir = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
-
-	return dir && small_file_path(dir, "bad-content.json", ret_path) == 0;
+	return json_incref(((struct bad_content *)content)->stamps);
 }
 
-/* Returns NULL without memory. */
-static json_t *bad_content_load(const struct bad_content *content)
+static int bad_content_from_json(void *content, json_t *root)
 {
-	char path[SMALL_FILE_PATH_MAX], why[160];
-	CLEANUP(buf_fini) struct buf text;
-	CLEANUP(json_drop) json_t *root = NULL;
-
-	buf_init(&text, MAX_FILE_BYTES);
-	if (bad_content_path(content, path) && state_file_load(&state_json, path, &text) >= 0)
-		root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
-	return json_is_object(root) ? TAKE(root) : json_object();
+	(void)json_object_update(((struct bad_content *)content)->stamps, root);
+	return 0; /* a missing stamp only repeats a purge */
 }
+
+static struct saved_state bad_content_state = {
+	.name = "bad-content.json",
+	.file = &state_json,
+	.max_bytes = 1 << 20,
+	.to_json = bad_content_to_json,
+	.from_json = bad_content_from_json,
+	.unsaved = { LOG_LEVEL_ERROR, "edge.drains",
+		     "cannot save the drains; a restart may purge the bad content again" },
+};
 
 static void bad_content_save(void *arg, const struct purge_result *purged)
 {
-	const struct bad_content *content = arg;
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, MAX_FILE_BYTES);
-	/* The purge has not reached the stores of a new process, which now owns the file. */
-	if (content->env->daemon->has_successor)
-		return;
-	if (purged->r < 0 || !bad_content_path(content, path))
-		return;
-	json_into(&text, content->stamps);
-	int r = text.failed ? err_new(-ENOMEM)
-			    : state_file_save(&state_json, path, buf_span(&text));
-	if (r < 0)
-		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
-			  kv_str("do", "a restart may purge the bad content again"));
+	(void)arg;
+	if (purged->r == 0)
+		saved_state_changed(&bad_content_state);
 }
 
 static uint64_t bad_content_stamp(const struct bad_content *content, const char *key)
@@ -143,7 +127,7 @@ static void bad_content_apply(struct bad_content *content, const char *key,
 	/* A new edge has supplied no copies during a drain that is over. */
 	int r = before || bad->stamp % 2 == 0 ? bad_content_purge_copies(content, bad) : 0;
 	if (r == 0)
-		r = local_purge_run(content->local, &purge, reterr, bad_content_save, content);
+		r = local_purge_run(content->local, &purge, reterr, bad_content_save, NULL);
 	if (r == 0)
 		return;
 	json_integer_set(json_object_get(content->stamps, key), (json_int_t)before);
@@ -173,8 +157,8 @@ void bad_content_update(struct bad_content *content, const struct target_snapsho
 	if (!daemon_is_settled(content->env->daemon))
 		return;
 	content->targets = targets;
-	if (!content->stamps)
-		content->stamps = bad_content_load(content);
+	if (!content->stamps && (content->stamps = json_object()))
+		(void)saved_state_open(&bad_content_state, content);
 	uint64_t stamp = MAX(bad_content_stamp(content, "edge"), UINT64_C(1));
 	if ((stamp % 2 == 0) != ((content->env->drain_causes & DRAIN_BAD_CONTENT) != 0))
 		bad_content_apply(content, "edge",
@@ -195,6 +179,7 @@ struct bad_content *bad_content_new(const struct edge_env *env, struct local_pur
 
 void bad_content_free(struct bad_content *content)
 {
+	saved_state_close(&bad_content_state);
 	if (content)
 		json_decref(content->stamps);
 	free(content);

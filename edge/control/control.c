@@ -11,7 +11,6 @@
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
-#include "core/state/state_file.h"
 #include "edge/conf/probe_offer.h"
 #include "edge/control/bad_content.h"
 #include "edge/control/cache_stores.h"
@@ -404,8 +403,6 @@ static void edge_upgrade_begins(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	edge_usual_save(control);
-	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
 	cert_upgrade_offer(&control->env, control->loader.served);
 	purge_queue_upgrade_begins(control->purge_queue);
@@ -439,7 +436,7 @@ static void edge_stop(void *arg)
 	loop_timer_stop(&control->report);
 	follow_publish_stop(control->follow);
 	primary_publish_stop(&control->primary);
-	edge_usual_save(control);
+	usual_file_close();
 	prober_free(TAKE(control->prober));
 	edge_drains_stop(control);
 	edge_acme_stop(control);
@@ -472,7 +469,7 @@ static void edge_fini(void *arg)
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
 	origin_watch_free(control->env.watch);
-	state_files_flush();
+	edge_close_saved_origins();
 	origin_view_unref(control->env.origins);
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);

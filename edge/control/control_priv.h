@@ -20,6 +20,7 @@
 #include "edge/control/purge_requests.h"
 #include "edge/control/region_limit_share.h"
 #include "edge/control/self_check.h"
+#include "edge/control/usual_file.h"
 #include "edge/origin/origin_watch.h"
 #include "edge/rescue/port_check.h"
 #include "edge/worker/worker.h"
@@ -51,6 +52,7 @@ struct edge_control {
 	double requests_per_s;
 	struct traffic_window traffic;
 	struct outcomes outcomes;
+	struct usual_file usual_file;
 	struct utilization utilization;
 	uint32_t busy_permille;
 
@@ -182,15 +184,13 @@ int edge_change_origin(struct edge_control *control, enum origin_change change,
 
 /* ---- saved_edits_addresses.c ---- */
 
-/* Where an operator's changes are saved: in the state directory, the identity directory, or beside
- * the upgrade socket. Errors: -ENOENT (none is configured), -ENAMETOOLONG. */
-int edge_changes_path(const struct edge_control *control, const char *name, char *ret_path);
 /* Sets `secret` once a pool of `edge` needs it. Errors: -EIO. */
 int edge_load_sticky_key(struct edge_control *control, const struct edge_conf *edge);
-/* Saves the changes for the next process. Errors: those of edge_changes_path(), -errno. */
-int edge_save_origin_edits(const struct edge_control *control);
-/* Loads saved changes and addresses, before the first watch. Errors: -ENOMEM, -ENAMETOOLONG. */
+/* Saves the changes for the next process. Errors: those of saved_state_commit(). */
+int edge_save_origin_edits(void);
+/* Loads saved changes and addresses, before the first watch. Errors: -ENOMEM. */
 int edge_restore_origins(struct edge_control *control);
+void edge_close_saved_origins(void);
 /* Saves the resolved addresses if they have changed. */
 void edge_save_addresses(struct edge_control *control);
 /* Saves addresses and health for a starting successor, which serves before it has checked. */
@@ -280,8 +280,3 @@ enum health_state service_required_health(const struct edge_control *control,
 void edge_report_services(struct edge_control *control);
 /* Starts the load report, which runs once a second. */
 void edge_report_start(struct edge_control *control);
-
-/* usual_file.c */
-void edge_usual_load(struct edge_control *control);
-void edge_usual_tick(struct edge_control *control); /* once a second; saves now and then */
-void edge_usual_save(struct edge_control *control);

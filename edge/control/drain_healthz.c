@@ -8,13 +8,12 @@
 #include "core/admin/route_scopes.h"
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
-#include "core/base/small_file.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "edge/control/bad_content.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
 
-enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
+enum { MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
 
 void edge_update_healthz(struct edge_control *control)
 {
@@ -96,27 +95,33 @@ static void apply_drains(struct edge_control *control)
 
 /* ---- saving, gossip and expiry ---- */
 
-static const char drains_name[] = "drains.json";
-
-/* False: the file could not be written. */
-static bool save_drains(const struct edge_control *control)
+static json_t *drains_to_json(void *control)
 {
-	char path[SMALL_FILE_PATH_MAX] = "drains.json";
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, MAX_FILE_BYTES);
-	if (!control->daemon.admin) /* a successor owns it */
-		return true;
-	json_into(&text, control->drains);
-	int r = text.failed ? err_new(-ENOMEM) : edge_changes_path(control, drains_name, path);
-	if (r == 0)
-		r = state_file_save(&state_json, path, buf_span(&text));
-	if (r < 0)
-		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
-			  kv_str("do", "the drains apply, but a restart loses them; set or check "
-				       "state_directory"));
-	return r >= 0;
+	return json_incref(OBJ_CAST(struct edge_control, control, CONTROL_KIND)->drains);
 }
+
+static int drains_from_json(void *arg, json_t *root)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	if (!json_is_array(root))
+		return err_new(-EBADMSG);
+	return json_array_extend(control->drains, root) < 0 ? err_new(-ENOMEM) : 0;
+}
+
+static struct saved_state drains_state = {
+	.name = "drains.json",
+	.place = SAVED_ANYWHERE,
+	.file = &state_json,
+	.max_bytes = 8 << 20,
+	.to_json = drains_to_json,
+	.from_json = drains_from_json,
+	.unread = { LOG_LEVEL_ERROR, "edge.drains",
+		    "cannot read the drains; nothing is drained, so repeat the drain commands" },
+	.unsaved = { LOG_LEVEL_ERROR, "edge.drains",
+		     "cannot save the drains; they apply, but a restart loses them; check "
+		     "state_directory" },
+};
 
 void edge_drains_gossip(struct edge_control *control)
 {
@@ -130,7 +135,7 @@ void edge_drains_gossip(struct edge_control *control)
 	if (origin_drains_gather(control->drains, daemon->view,
 				 control->env.initial->edge->node.region, now_s)) {
 		apply_drains(control);
-		(void)save_drains(control);
+		saved_state_changed(&drains_state);
 	}
 	if (origin_drains_pack(control->drains, daemon->view, now_s, &record))
 		(void)cluster_report_record(daemon->cluster, RECORD_ORIGIN_DRAINS,
@@ -185,7 +190,7 @@ static void unfollow_retired_addresses(struct edge_control *control)
 			has_changed |= json_object_del(drain, "shared_with") == 0;
 	}
 	if (has_changed)
-		(void)save_drains(control);
+		saved_state_changed(&drains_state);
 	has_changed = false;
 	for (size_t i = 0; (edit = origin_edits_at(control->edits, i)); i++) {
 		struct origin_edit named = *edit;
@@ -195,7 +200,7 @@ static void unfollow_retired_addresses(struct edge_control *control)
 			has_changed |= origin_edits_put(control->edits, &named) == 0;
 	}
 	if (has_changed)
-		(void)edge_save_origin_edits(control); /* the next process repeats this */
+		(void)edge_save_origin_edits(); /* the next process repeats this */
 }
 
 static void on_drains_timer(void *arg)
@@ -204,35 +209,13 @@ static void on_drains_timer(void *arg)
 
 	apply_drains(control);
 	if (drop_ended_drains(control))
-		(void)save_drains(control);
+		saved_state_changed(&drains_state);
 	if (control->env.watch && daemon_is_settled(&control->daemon))
 		unfollow_retired_addresses(control);
 	edge_drains_gossip(control);
 	drain_traffic_follow_region(&control->env, control->upgrade_link, control->rescue.targets);
 	loop_timer_set(&control->drains_timer,
 		       mono_add_ms(loop_now(control->env.loop), EXPIRY_CHECK_MS));
-}
-
-/* Returns an empty array if nothing can be read, and NULL without memory. */
-static json_t *load_drains(const struct edge_control *control)
-{
-	char path[SMALL_FILE_PATH_MAX], why[160] = "the file is not a JSON array";
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, MAX_FILE_BYTES);
-	int r = edge_changes_path(control, drains_name, path) == 0
-			? state_file_load(&state_json, path, &text)
-			: -ENOENT;
-	CLEANUP(json_drop)
-	json_t *drains =
-		r < 0 ? NULL : json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
-	if (json_is_array(drains))
-		return TAKE(drains);
-	if (r != -ENOENT)
-		LOG_ERROR("edge.drains", kv_str("file", path),
-			  kv_str("error", r < 0 ? err_text(r) : why),
-			  kv_str("do", "nothing is drained; repeat the drain commands"));
-	return json_array();
 }
 
 /* ---- the admin route ---- */
@@ -405,7 +388,12 @@ static bool commit_drains(struct edge_control *control)
 	(void)drop_ended_drains(control);
 	apply_drains(control);
 	edge_drains_gossip(control);
-	return save_drains(control);
+	int r = saved_state_commit(&drains_state);
+	if (r == -ENOENT)
+		LOG_ERROR("edge.drains", kv_str("file", drains_state.name), kv_err(r),
+			  kv_str("msg", "cannot save the drains; they apply, but a restart loses "
+					"them; set state_directory"));
+	return r == 0;
 }
 
 static void on_edge_drain_route(struct admin_request *request, void *arg)
@@ -454,9 +442,10 @@ int edge_drains_start(struct edge_control *control)
 		return err_pass(r);
 	admin_route_share(control->daemon.admin, "/drain", ROLE_GTM);
 	edge_update_healthz(control);
-	control->drains = load_drains(control);
+	control->drains = json_array();
 	if (!control->drains)
 		return err_new(-ENOMEM);
+	(void)saved_state_open(&drains_state, control);
 	loop_timer_init(&control->drains_timer, control->env.loop, on_drains_timer, control);
 	on_drains_timer(control);
 	return 0;
@@ -465,5 +454,6 @@ int edge_drains_start(struct edge_control *control)
 void edge_drains_stop(struct edge_control *control)
 {
 	loop_timer_stop(&control->drains_timer);
+	saved_state_close(&drains_state);
 	json_decref(TAKE(control->drains));
 }

@@ -7,10 +7,10 @@
 
 #include <stdio.h>
 
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "edge/tls/cert_expiry.h"
 
-enum { MAX_FILE_BYTES = 64 << 20, KEY_BYTES = 1024 };
+enum { KEY_BYTES = 1024 };
 
 enum host_cert_state { HOST_VALID, HOST_UNKNOWN, HOST_UNCOVERED, HOST_EXPIRED, HOST_NOT_YET_VALID };
 
@@ -21,26 +21,33 @@ static const char *const fault_texts[] = {
 		"is not valid yet: check the clock, or restore the previous certificate",
 };
 
-static json_t *load_certified_hosts(const char *path)
+static json_t *certified_hosts_to_json(void *arg)
 {
-	CLEANUP(buf_fini) struct buf text;
-	char why[160];
+	const struct host_certs *hosts = arg;
 
-	buf_init(&text, MAX_FILE_BYTES);
-	if (!path[0] || state_file_load(&state_json_cache, path, &text) < 0)
-		return json_object();
-	CLEANUP(json_drop)
-	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
-	return json_incref(json_object_get(root, "hosts"));
+	return json_pack("{s:O}", "hosts", hosts->certified);
 }
 
-/* If this fails, a restart forgets the newest hosts. */
-static void save_certified_hosts(const struct host_certs *hosts)
+static int certified_hosts_from_json(void *arg, json_t *root)
 {
-	CLEANUP(json_drop) json_t *root = json_pack("{s:O}", "hosts", hosts->certified);
+	struct host_certs *hosts = arg;
 
-	if (hosts->path[0] && root)
-		(void)state_file_save_json(&state_json_cache, hosts->path, root);
+	hosts->certified = json_incref(json_object_get(root, "hosts"));
+	return 0;
+}
+
+static struct saved_state certified_hosts_state = {
+	.name = "certified-hosts.json",
+	.file = &state_json_cache,
+	.max_bytes = 64 << 20,
+	.to_json = certified_hosts_to_json,
+	.from_json = certified_hosts_from_json,
+};
+
+void host_certs_open_file(struct host_certs *hosts)
+{
+	MUST(!hosts->certified);
+	(void)saved_state_open(&certified_hosts_state, hosts);
 }
 
 /* At the time from_s. Lowers until_s to the next change. */
@@ -137,7 +144,7 @@ void host_certs_check(struct host_certs *hosts, const struct edge_conf *edge,
 	/* An edge without listeners waits for its configuration, and must forget no host. */
 	if ((now_s >= hosts->from_s && now_s < hosts->until_s) || edge->n_listeners == 0)
 		return;
-	CLEANUP(json_drop) json_t *before = hosts->certified ?: load_certified_hosts(hosts->path);
+	CLEANUP(json_drop) json_t *before = hosts->certified ?: json_object();
 	json_decref(hosts->faults);
 	json_decref(hosts->uncovered);
 	hosts->faults = json_object();
@@ -157,7 +164,7 @@ void host_certs_check(struct host_certs *hosts, const struct edge_conf *edge,
 		judge_service_hosts(hosts, edge->services[k].name, &found);
 	}
 	if (!json_equal(before, hosts->certified))
-		save_certified_hosts(hosts);
+		saved_state_changed(&certified_hosts_state);
 }
 
 enum self_fault host_certs_fault(const struct host_certs *hosts, const char *service)
@@ -177,6 +184,7 @@ const char *host_certs_problem(const struct host_certs *hosts, const char *servi
 
 void host_certs_fini(struct host_certs *hosts)
 {
+	saved_state_close(&certified_hosts_state);
 	json_decref(hosts->certified);
 	json_decref(hosts->uncovered);
 	json_decref(hosts->faults);

@@ -9,19 +9,19 @@
 #pragma once
 
 #include "core/base/json.h"
-#include "core/base/small_file.h"
 #include "edge/conf/listener_certs.h"
 #include "edge/control/withdrawal.h"
 
 /* Starts as zeros. */
 struct host_certs {
-	char path[SMALL_FILE_PATH_MAX]; /* set by the owner; empty: nothing is saved */
-	json_t *certified;              /* the keys are "LISTENER HOST" */
-	json_t *faults;                 /* [enum self_fault, sentence] by service */
+	json_t *certified;       /* the keys are "LISTENER HOST" */
+	json_t *faults;          /* [enum self_fault, sentence] by service */
 	json_t *uncovered;       /* a sentence for each other service that has no certificate */
 	int64_t from_s, until_s; /* when the result applies; clear until_s if the input changes */
 };
 
+/* Call before the first check. Without it, nothing is saved. */
+void host_certs_open_file(struct host_certs *hosts);
 /* Does nothing while the previous result applies. */
 void host_certs_check(struct host_certs *hosts, const struct edge_conf *edge,
 		      const struct edge_certs *certs, int64_t now_s);

@@ -143,12 +143,12 @@ static void on_load_report_timer(void *arg)
 	if (control->daemon.cluster)
 		report_edge_load(control, n_open > 0 ? (uint32_t)n_open : 0);
 	outcome_windows_advance(&control->outcomes.windows);
-	edge_usual_tick(control);
 }
 
 void edge_report_start(struct edge_control *control)
 {
-	edge_usual_load(control);
+	control->usual_file = (struct usual_file){ &control->env, &control->outcomes.windows };
+	usual_file_open(&control->usual_file);
 	loop_timer_init(&control->report, control->env.loop, on_load_report_timer, control);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->env.loop), REPORT_MS));
 }

@@ -9,7 +9,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/metrics/metrics.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "daemon/problems/problem.h"
 #include "edge/control/primary_publish.h"
 #include "edge/predict/predict.h"
@@ -23,14 +23,6 @@ void owner_publish_init(struct owner_publish *publish, const struct edge_env *en
 	buf_init(&publish->geofences, GEOFENCES_BUF_BYTES);
 	buf_init(&publish->last_geofences, GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&publish->rows, MAX_ROWS_BYTES);
-}
-
-void owner_publish_fini(struct owner_publish *publish)
-{
-	buf_fini(&publish->owners);
-	buf_fini(&publish->geofences);
-	buf_fini(&publish->last_geofences);
-	buf_fini(&publish->rows);
 }
 
 /* ---- what the configuration shares ---- */
@@ -91,44 +83,29 @@ static bool list_shared_rows(const struct owner_publish *publish, struct buf *ou
 
 /* ---- geofences ---- */
 
-struct geofences_write {
-	struct state_write write;
-	size_t len;
-	uint8_t bytes[];
-};
-
-static void geofences_write_run(struct state_write *write)
+static bool geofences_encode(void *last, struct buf *out)
 {
-	const struct geofences_write *job = CONTAINER_OF(write, struct geofences_write, write);
-	int r = state_file_save(&state_plain, write->path, span_of(job->bytes, job->len));
-
-	if (r < 0)
-		LOG_WARN("cache.geofences_unsaved", kv_str("file", write->path), kv_err(r),
-			 kv_str("msg",
-				"cannot save the geofences, which `shield` and `primary` need "
-				"after a restart without GTMs; check the disk and the "
-				"directory's permissions"));
-}
-
-static void geofences_write_free(struct state_write *write)
-{
-	free(CONTAINER_OF(write, struct geofences_write, write));
-}
-
-static bool save_geofences(const char *path, struct span record)
-{
-	struct geofences_write *job = calloc(1, sizeof(*job) + record.len);
-
-	if (!job)
-		return false;
-	job->write =
-		(struct state_write){ .run = geofences_write_run, .free = geofences_write_free };
-	snprintf(job->write.path, sizeof(job->write.path), "%s", path);
-	job->len = record.len;
-	memcpy(job->bytes, record.at, record.len);
-	state_file_submit(&job->write);
+	buf_add(out, buf_span(last));
 	return true;
 }
+
+static int geofences_decode(void *last, struct span bytes)
+{
+	buf_add(last, bytes);
+	return 0;
+}
+
+static struct saved_state geofences_state = {
+	.name = "geofences",
+	.place = SAVED_IN_IDENTITY,
+	.file = &state_plain,
+	.max_bytes = GOSSIP_RECORD_MAX_BYTES,
+	.encode = geofences_encode,
+	.decode = geofences_decode,
+	.unsaved = { LOG_LEVEL_WARN, "cache.geofences_unsaved",
+		     "cannot save the geofences, which `shield` and `primary` need after a restart "
+		     "without GTMs; check the disk and the directory's permissions" },
+};
 
 /* `primary` needs no GTM, so its writes cannot wait for one, as fills do. Rollouts need one. */
 static bool cluster_may_have_gtm(const struct owner_publish *publish)
@@ -146,13 +123,9 @@ static bool cluster_may_have_gtm(const struct owner_publish *publish)
 static void update_edge_geofences(struct owner_publish *publish, bool is_needed)
 {
 	struct buf *last = &publish->last_geofences;
-	char path[SMALL_FILE_PATH_MAX];
 
-	if (small_file_path(publish->env->initial->edge->cluster.conf.identity, "geofences", path) <
-	    0)
-		return;
 	if (!publish->is_loaded) {
-		int r = state_file_load(&state_plain, path, last);
+		int r = saved_state_open(&geofences_state, last);
 
 		publish->is_loaded = true;
 		publish->is_saved = r != -ENOENT;
@@ -164,10 +137,13 @@ static void update_edge_geofences(struct owner_publish *publish, bool is_needed)
 	publish->lacks_gtm = !record.len && !last->len && !cluster_may_have_gtm(publish);
 	if (record.len == 0)
 		return;
-	if (publish->is_saved ? !span_eq(record, buf_span(last)) : is_needed || record.len > 1)
-		publish->is_saved |= save_geofences(path, record);
+	bool must_save =
+		publish->is_saved ? !span_eq(record, buf_span(last)) : is_needed || record.len > 1;
 	buf_reset(last);
 	buf_add(last, record);
+	publish->is_saved |= must_save;
+	if (must_save)
+		saved_state_changed(&geofences_state);
 }
 
 /* ---- owners ---- */
@@ -240,6 +216,15 @@ void owner_publish_update(struct owner_publish *publish, struct span targets)
 	gossip_if_changed(publish->env->daemon->cluster, RECORD_SHIELDS,
 			  is_reporter ? buf_span(&shields) : SPAN_NONE, &publish->shields_sent);
 	buf_fini(&shields);
+}
+
+void owner_publish_fini(struct owner_publish *publish)
+{
+	saved_state_close(&geofences_state);
+	buf_fini(&publish->owners);
+	buf_fini(&publish->geofences);
+	buf_fini(&publish->last_geofences);
+	buf_fini(&publish->rows);
 }
 
 /* ---- /status and problems ---- */

@@ -8,84 +8,86 @@
 #include "cluster/identity/keyring_format.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "edge/control/control_priv.h"
 #include "edge/origin/dns_cache_file.h"
 
-static const char edits_name[] = "origins.json", addresses_name[] = "addresses.json";
+enum { MAX_FILE_BYTES = 8 << 20 };
 
-/* -ENOENT: no state directory is configured. */
-static int edge_state_path(const struct edge_control *control, const char *name, char *ret_path)
+static struct saved_state edits_state, addresses_state;
+
+/* Takes ownership of `root`. */
+static bool encode_saved_json(json_t *root, struct buf *out)
 {
-	const char *dir = control->env.config->edge->state_folder;
-
-	return dir ? err_pass(small_file_path(dir, name, ret_path)) : err_new(-ENOENT);
+	json_into(out, root);
+	buf_add_byte(out, '\n');
+	json_decref(root);
+	return true;
 }
 
-int edge_changes_path(const struct edge_control *control, const char *name, char *ret_path)
+static bool edits_encode(void *edits, struct buf *out)
 {
-	const struct edge_conf *edge = control->env.initial->edge;
-	const char *dir = edge->state_folder ?: edge->cluster.conf.identity;
-
-	if (dir)
-		return err_pass(small_file_path(dir, name, ret_path));
-	if (!edge->process.takeover)
-		return err_new(-ENOENT);
-	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.%s", edge->process.takeover, name);
-	return 0;
+	return encode_saved_json(origin_edits_to_json(edits), out);
 }
 
-int edge_save_origin_edits(const struct edge_control *control)
+static int edits_decode(void *edits, struct span bytes)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	int r = edge_changes_path(control, edits_name, path);
-
-	return r < 0 ? err_pass(r) : err_pass(origin_edits_save(control->edits, path));
+	return err_pass(origin_edits_parse(edits, bytes, edits_state.path));
 }
 
-struct addresses_write {
-	struct state_write write;
-	struct origin_view *view; /* a reference */
+static struct saved_state edits_state = {
+	.name = "origins.json",
+	.place = SAVED_ANYWHERE,
+	.file = &state_json,
+	.max_bytes = MAX_FILE_BYTES,
+	.encode = edits_encode,
+	.decode = edits_decode,
+	.unread = { LOG_LEVEL_ERROR, "saved.wrong",
+		    "the state file is unusable and is ignored; restore or remove it" },
 };
 
-static void addresses_write_run(struct state_write *write)
+int edge_save_origin_edits(void)
 {
-	const struct addresses_write *job = CONTAINER_OF(write, struct addresses_write, write);
-	int r = dns_cache_write(job->view, false, write->path);
-
-	if (r < 0)
-		LOG_ERROR("origins.remember", kv_str("file", write->path), kv_err(r));
+	return err_pass(saved_state_commit(&edits_state));
 }
 
-static void addresses_write_free(struct state_write *write)
+static bool addresses_encode(void *arg, struct buf *out)
 {
-	struct addresses_write *job = CONTAINER_OF(write, struct addresses_write, write);
+	const struct edge_env *env = arg;
 
-	origin_view_unref(job->view);
-	free(job);
+	return encode_saved_json(dns_cache_to_json(env->origins, false), out);
 }
 
-/* Also saves an empty list, so that a restart does not bring a removed address back. */
+/* The old process of a binary upgrade has passed on newer ones. */
+static int addresses_decode(void *arg, struct span bytes)
+{
+	struct edge_env *env = arg;
+
+	return env->origins ? 0
+			    : err_pass(dns_cache_parse(bytes, addresses_state.path, &env->origins));
+}
+
+static struct saved_state addresses_state = {
+	.name = "addresses.json",
+	.place = SAVED_IN_STATE,
+	.file = &state_json_cache,
+	.max_bytes = MAX_FILE_BYTES,
+	.encode = addresses_encode,
+	.decode = addresses_decode,
+	.unread = { LOG_LEVEL_ERROR, "saved.wrong",
+		    "the state file is unusable and is ignored; restore or remove it" },
+	.unsaved = { LOG_LEVEL_ERROR, "origins.remember", "cannot save the state of origins" },
+};
+
+/* Also saves an empty list, so that a restart does not bring a removed address back. The hash keeps
+ * a change of health from encoding all addresses. */
 void edge_save_addresses(struct edge_control *control)
 {
 	uint64_t hash = dns_cache_hash(control->env.origins);
 
-	if (!control->env.config->edge->state_folder || hash == control->addresses_hash)
-		return;
-	CLEANUP(free_drop) struct addresses_write *job = malloc(sizeof(*job));
-	if (!job)
-		return; /* the next change tries again */
-	*job = (struct addresses_write){
-		{ .run = addresses_write_run, .free = addresses_write_free }, control->env.origins
-	};
+	if (hash != control->addresses_hash)
+		saved_state_changed(&addresses_state);
 	control->addresses_hash = hash;
-	int r = edge_state_path(control, addresses_name, job->write.path);
-	if (r < 0) {
-		LOG_ERROR("origins.remember", kv_str("file", job->write.path), kv_err(r));
-		return;
-	}
-	snapshot_ref(&job->view->snapshot);
-	state_file_submit(&TAKE(job)->write);
 }
 
 /* The file lies beside the upgrade socket, whose directory exists and is writable. */
@@ -98,34 +100,47 @@ static void upgrade_origins_path(const struct edge_control *control, char *ret_p
 void edge_save_for_successor(const struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(json_drop) json_t *root = dns_cache_to_json(control->env.origins, true);
 
 	upgrade_origins_path(control, path);
-	int r = dns_cache_write(control->env.origins, true, path);
+	int r = state_file_save_json(&state_json_message, path, root);
 	if (r < 0)
 		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
 }
 
-int edge_restore_origins(struct edge_control *control)
+static int inherit_origins(struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, MAX_FILE_BYTES);
+	upgrade_origins_path(control, path);
+	if (!control->daemon.predecessor || state_file_load(&state_json_message, path, &text) < 0)
+		return 0;
+	(void)state_file_remove(&state_json_message, path); /* valid only for this upgrade */
+	return err_pass(dns_cache_parse(buf_span(&text), path, &control->env.origins));
+}
+
+int edge_restore_origins(struct edge_control *control)
+{
 	int r = origin_edits_new(&control->edits);
 
-	if (r == 0 && control->daemon.predecessor) {
-		upgrade_origins_path(control, path);
-		r = dns_cache_read(path, &control->env.origins);
-		(void)state_file_remove(&state_json_message,
-					path); /* valid only for this upgrade */
-	}
-	if (r == 0 && edge_changes_path(control, edits_name, path) == 0)
-		r = origin_edits_load(control->edits, path);
-	if (r < 0 || !control->env.config->edge->state_folder)
+	if (r == 0)
+		r = inherit_origins(control);
+	if (r < 0)
 		return err_pass(r);
-	r = edge_state_path(control, addresses_name, path);
-	if (r == 0 && !control->env.origins)
-		r = dns_cache_read(path, &control->env.origins);
+	if (saved_state_open(&edits_state, control->edits) == -ENOMEM)
+		return err_new(-ENOMEM);
+	(void)saved_state_open(&addresses_state, &control->env);
 	if (control->env.origins && dns_cache_hash(control->env.origins))
 		control->addresses_hash = UINT64_MAX; /* the first view replaces the file */
-	return err_pass(r);
+	return 0;
+}
+
+void edge_close_saved_origins(void)
+{
+	saved_state_close(&edits_state);
+	saved_state_close(&addresses_state);
 }
 
 /* ---- the key of sticky cookies ---- */
@@ -168,11 +183,11 @@ static bool read_machine_id(struct buf *key)
 	return false;
 }
 
-static bool read_saved_sticky_key(const struct edge_control *control, struct buf *key)
+static bool read_saved_sticky_key(struct buf *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (edge_changes_path(control, "sticky.key", path) < 0)
+	if (saved_path(SAVED_ANYWHERE, "sticky.key", path) < 0)
 		return false;
 	int r = state_file_load(&state_plain, path, key);
 	if (r == -ENOENT)
@@ -203,9 +218,9 @@ int edge_load_sticky_key(struct edge_control *control, const struct edge_conf *e
 	if (control->has_secret || !needs_sticky_key(edge))
 		return 0;
 	bool has_key = read_cluster_sticky_key(edge, &key) ||
-		       (edge->state_folder && read_saved_sticky_key(control, &key)) ||
+		       (edge->state_folder && read_saved_sticky_key(&key)) ||
 		       read_machine_id(&key) ||
-		       (!edge->state_folder && read_saved_sticky_key(control, &key));
+		       (!edge->state_folder && read_saved_sticky_key(&key));
 	int r = has_key ? crypto_sha256(buf_span(&key), control->secret)
 			: crypto_random(control->secret, sizeof(control->secret));
 	control->has_secret = r == 0;

@@ -6,6 +6,7 @@
 
 #include "cluster/model/thresholds.h"
 #include "core/base/hash_table.h"
+#include "core/state/saved_state.h"
 #include "edge/conf/memory_check.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/crash_loop.h"
@@ -377,20 +378,15 @@ void self_check_setup_workers(struct self_check *check, struct edge_worker_setup
 	setup->origin_max_fd = check->fds.origin_max_fd;
 }
 
-/* Only a member of a cluster saves anything. */
-static void self_check_path(const struct edge_conf *edge, const char *name, char *ret_path)
-{
-	if (!edge->cluster.set ||
-	    small_file_path(edge->state_folder ?: edge->cluster.conf.identity, name, ret_path) < 0)
-		ret_path[0] = '\0';
-}
-
 void self_check_start(struct self_check *check)
 {
 	const struct edge_control *control = check->control;
 
-	self_check_path(control->env.initial->edge, "crashes.json", check->crashes_path);
-	self_check_path(control->env.initial->edge, "certified-hosts.json", check->certs.path);
+	if (control->daemon.conf.cluster) { /* a standalone edge saves nothing */
+		host_certs_open_file(&check->certs);
+		if (saved_path(SAVED_IN_STATE_OR_IDENTITY, "crashes.json", check->crashes_path) < 0)
+			check->crashes_path[0] = '\0';
+	}
 	unsigned n_crashes =
 		control->daemon.features.env.is_upgrade ? 0 : crash_loop_count(check->crashes_path);
 	check->crash_hold_s = fault_hold_s(n_crashes ? n_crashes - 1 : 0); /* one is no loop */

@@ -1,26 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * usual_file: saves what is usual for each service (usual.json), so that an edge that restarts
- * during a fault does not take the fault as normal. Each kind is an array: its key, the number of
- * answers, the mean time in microseconds, and the odd responses in a million.
+ * usual_file: each kind is an array: its key, the number of answers, the mean time in microseconds,
+ * and the odd responses in a million.
  */
+#include "edge/control/usual_file.h"
+
 #include <math.h>
 
 #include "core/base/obj.h"
-#include "core/state/state_file.h"
-#include "edge/control/control_priv.h"
+#include "core/state/saved_state.h"
 
-/* A new process saves after 8 s, 16 s and so on, because it learns the most at first. */
-enum { FIRST_SAVE_S = 8, SAVE_EVERY_S = 512, MAX_FILE_BYTES = 64 * 1024 * 1024 };
 #define MILLION 1e6
-
-static bool usual_file_path(const struct edge_control *control, char *ret_path)
-{
-	const struct edge_conf *edge = control->env.initial->edge;
-	const char *dir = edge->state_folder ?: edge->cluster.conf.identity;
-
-	return dir && small_file_path(dir, "usual.json", ret_path) == 0;
-}
 
 static void usual_file_restore(struct usual *usual, const json_t *kinds)
 {
@@ -39,27 +29,23 @@ static void usual_file_restore(struct usual *usual, const json_t *kinds)
 	}
 }
 
-void edge_usual_load(struct edge_control *control)
+static int usual_file_decode(void *arg, struct span bytes)
 {
-	const struct edge_conf *edge = control->env.config->edge;
-	char path[SMALL_FILE_PATH_MAX], why[160];
-	CLEANUP(buf_fini) struct buf text;
+	const struct usual_file *file = arg;
+	const struct edge_conf *edge = file->env->config->edge;
+	char why[160];
+	CLEANUP(json_drop) json_t *root = json_from(bytes, bytes.len, why, sizeof(why));
 
-	buf_init(&text, MAX_FILE_BYTES);
-	if (!usual_file_path(control, path) || state_file_load(&state_json_cache, path, &text) < 0)
-		return;
-	CLEANUP(json_drop)
-	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const char *name = edge->services[i].name;
 		const json_t *kinds = json_object_get(json_object_get(root, "services"), name);
 		struct usual *usual =
-			kinds ? outcome_windows_usual(&control->outcomes.windows, name, true)
-			      : NULL;
+			kinds ? outcome_windows_usual(file->windows, name, true) : NULL;
 
 		if (usual)
 			usual_file_restore(usual, kinds);
 	}
+	return 0;
 }
 
 static void usual_file_add(struct buf *text, const struct usual_kind *kind, const char *before)
@@ -68,17 +54,16 @@ static void usual_file_add(struct buf *text, const struct usual_kind *kind, cons
 		   (double)kind->mean_ms * MS_PER_S, (double)kind->odd_share * MILLION);
 }
 
-/* Returns the number of services. */
-static size_t usual_file_encode(struct edge_control *control, struct buf *text)
+static bool usual_file_encode(void *arg, struct buf *text)
 {
-	const struct edge_conf *edge = control->env.config->edge;
+	const struct usual_file *file = arg;
+	const struct edge_conf *edge = file->env->config->edge;
 	size_t n = 0;
 
 	buf_add_str(text, "{\"version\":1,\"services\":{");
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const char *name = edge->services[i].name;
-		const struct usual *usual =
-			outcome_windows_usual(&control->outcomes.windows, name, false);
+		const struct usual *usual = outcome_windows_usual(file->windows, name, false);
 
 		if (!usual || !usual_is_settled(&usual->any))
 			continue;
@@ -93,26 +78,26 @@ static size_t usual_file_encode(struct edge_control *control, struct buf *text)
 		buf_add_str(text, "]");
 	}
 	buf_add_str(text, "}}\n");
-	return n;
+	return n > 0;
 }
 
-void edge_usual_save(struct edge_control *control)
-{
-	char path[SMALL_FILE_PATH_MAX];
-	struct buf text;
+/* A new process saves more often, because it learns the most at first. */
+static struct saved_state usual_state = {
+	.name = "usual.json",
+	.file = &state_json_cache,
+	.max_bytes = 64 << 20,
+	.first_period_ms = 8000,
+	.period_ms = 512000,
+	.encode = usual_file_encode,
+	.decode = usual_file_decode,
+};
 
-	buf_init(&text, MAX_FILE_BYTES);
-	if (!control->daemon.has_successor && usual_file_path(control, path) &&
-	    usual_file_encode(control, &text))
-		state_file_submit_bytes(&state_json_cache, path, &text);
-	else
-		buf_fini(&text);
+void usual_file_open(struct usual_file *file)
+{
+	(void)saved_state_open(&usual_state, file);
 }
 
-void edge_usual_tick(struct edge_control *control)
+void usual_file_close(void)
 {
-	uint32_t second = control->outcomes.windows.second;
-
-	if (second % SAVE_EVERY_S == 0 || (second >= FIRST_SAVE_S && !(second & (second - 1))))
-		edge_usual_save(control);
+	saved_state_close(&usual_state);
 }

@@ -79,15 +79,13 @@ static void save_pool_addrs(const struct origin_pool_info *pool, bool with_healt
 	}
 }
 
-int dns_cache_write(const struct origin_view *view, bool with_health, const char *path)
+json_t *dns_cache_to_json(const struct origin_view *view, bool with_health)
 {
-	CLEANUP(json_drop) json_t *root = json_object();
 	json_t *addresses = json_array();
 
 	for (size_t i = 0; i < view->n_pools; i++)
 		save_pool_addrs(&view->pools[i], with_health, addresses);
-	json_object_set_new(root, "addresses", addresses);
-	return err_pass(state_file_save_json(&state_json_cache, path, root));
+	return json_pack("{s:o}", "addresses", addresses);
 }
 
 /* The entries of one pool are adjacent. */
@@ -143,13 +141,13 @@ static int load_cached_view(const struct cached_addrs *cached, struct origin_vie
 	return 0;
 }
 
-int dns_cache_read(const char *path, struct origin_view **ret_view)
+int dns_cache_parse(struct span text, const char *path, struct origin_view **ret_view)
 {
 	struct conf *conf;
 	void *cached;
 
 	*ret_view = NULL;
-	int r = state_file_load_json(path, &cached_addrs_section, &conf, &cached);
+	int r = state_json_parse(text, path, &cached_addrs_section, &conf, &cached);
 	if (r == 0 && conf)
 		r = load_cached_view(cached, ret_view);
 	conf_free(conf);

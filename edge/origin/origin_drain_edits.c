@@ -326,15 +326,13 @@ static json_t *edit_json(const struct origin_edit *edit)
 	return json;
 }
 
-int origin_edits_save(const struct origin_edits *edits, const char *path)
+json_t *origin_edits_to_json(const struct origin_edits *edits)
 {
-	CLEANUP(json_drop) json_t *root = json_object();
 	json_t *servers = json_array();
 
 	for (size_t i = 0; i < edits->n; i++)
 		json_array_append_new(servers, edit_json(&edits->entries[i].edit));
-	json_object_set_new(root, "servers", servers);
-	return err_pass(state_file_save_json(&state_json, path, root));
+	return json_pack("{s:o}", "servers", servers);
 }
 
 static int apply_saved_edits(struct origin_edits *edits, const struct saved_edits *saved)
@@ -346,12 +344,12 @@ static int apply_saved_edits(struct origin_edits *edits, const struct saved_edit
 	return err_pass(r);
 }
 
-int origin_edits_load(struct origin_edits *edits, const char *path)
+int origin_edits_parse(struct origin_edits *edits, struct span text, const char *path)
 {
 	struct conf *conf;
 	void *saved;
 
-	int r = state_file_load_json(path, &saved_section, &conf, &saved);
+	int r = state_json_parse(text, path, &saved_section, &conf, &saved);
 	if (r == 0 && conf)
 		r = apply_saved_edits(edits, saved);
 	conf_free(conf);

@@ -74,7 +74,8 @@ struct origin_edit origin_edit_merge(const struct origin_edit *edit,
  * which the caller checks with conf_n_errors() and always frees. Errors: -ENOMEM. */
 int origin_edit_read(struct span text, struct conf **ret_conf, struct origin_edit *ret_edit);
 
-/* Replaces the file atomically, without the drains. Blocks. Errors: -errno. */
-int origin_edits_save(const struct origin_edits *edits, const char *path);
-/* A missing file is empty. An invalid one is logged and ignored entirely. Errors: -ENOMEM. */
-int origin_edits_load(struct origin_edits *edits, const char *path);
+/* The saved form, which leaves out the drains. NULL: out of memory. */
+json_t *origin_edits_to_json(const struct origin_edits *edits);
+/* Adds the saved edits. Invalid text is logged with `path`, and ignored entirely. Errors: -ENOMEM.
+ */
+int origin_edits_parse(struct origin_edits *edits, struct span text, const char *path);

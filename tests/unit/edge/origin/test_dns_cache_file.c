@@ -26,12 +26,11 @@ static void names_find_their_addresses_again(void **state)
 					    { .name = "web", .origins = web, .n_origins = 1 } };
 	const struct origin_view view = { .n_pools = 3, .pools = pools };
 	struct origin_view *again;
-	char path[64];
 
 	(void)state;
-	edge_test_file(path, "");
-	assert_int_equal(dns_cache_write(&view, false, path), 0);
-	assert_int_equal(dns_cache_read(path, &again), 0);
+	CLEANUP(json_drop) json_t *root = dns_cache_to_json(&view, false);
+	CLEANUP(free_drop) char *text = json_dumps(root, 0);
+	assert_int_equal(dns_cache_parse(span_str(text), "test", &again), 0);
 	const struct origin_pool_info *pool = origin_view_pool(again, "app");
 	assert_int_equal(pool->n_origins, 3);
 	for (size_t i = 0; i < 3; i++) {
@@ -42,7 +41,6 @@ static void names_find_their_addresses_again(void **state)
 	assert_string_equal(origin_view_pool(again, "web")->origins[0].server, "b.test:81");
 	assert_null(origin_view_pool(again, "none"));
 	origin_view_unref(again);
-	unlink(path);
 }
 
 static void addresses_alone_are_not_worth_a_file(void **state)
@@ -61,17 +59,13 @@ static void addresses_alone_are_not_worth_a_file(void **state)
 	assert_int_not_equal(dns_cache_hash(&view), stamp);
 }
 
-static void torn_or_missing_file_is_nothing(void **state)
+static void torn_file_is_nothing(void **state)
 {
 	struct origin_view *view;
-	char path[64];
 
 	(void)state;
-	edge_test_file(path, "{\"addresses\": [{\"pool\": \"app\"");
-	assert_int_equal(dns_cache_read(path, &view), 0);
-	assert_null(view);
-	unlink(path);
-	assert_int_equal(dns_cache_read(path, &view), 0);
+	assert_int_equal(
+		dns_cache_parse(SPAN_LIT("{\"addresses\": [{\"pool\": \"app\""), "test", &view), 0);
 	assert_null(view);
 }
 
@@ -80,7 +74,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(names_find_their_addresses_again),
 		cmocka_unit_test(addresses_alone_are_not_worth_a_file),
-		cmocka_unit_test(torn_or_missing_file_is_nothing),
+		cmocka_unit_test(torn_file_is_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,16 +59,15 @@ static void who_is_as_listed_again_is_forgotten(void **state)
 static void saved_edits_are_read_again(void **state)
 {
 	struct origin_edits *edits, *again;
-	char path[64];
 
 	(void)state;
-	edge_test_file(path, "");
 	assert_int_equal(origin_edits_new(&edits), 0);
 	say(edits, "{pool: \"a \\\"b\", address: 'a:1', weight: 0, added: true, zone: \"z: #\"}");
 	say(edits, "{pool: app, address: 'b:1', removed: true}");
-	assert_int_equal(origin_edits_save(edits, path), 0);
+	CLEANUP(json_drop) json_t *root = origin_edits_to_json(edits);
+	CLEANUP(free_drop) char *text = json_dumps(root, 0);
 	assert_int_equal(origin_edits_new(&again), 0);
-	assert_int_equal(origin_edits_load(again, path), 0);
+	assert_int_equal(origin_edits_parse(again, span_str(text), "test"), 0);
 	assert_int_equal(origin_edits_count(again), 2);
 	const struct origin_edit *edit = origin_edits_find(again, "a \"b", "a:1");
 	assert_non_null(edit);
@@ -79,23 +78,17 @@ static void saved_edits_are_read_again(void **state)
 	assert_true(origin_edits_find(again, "app", "b:1")->removed);
 	origin_edits_free(again);
 	origin_edits_free(edits);
-	unlink(path);
 }
 
-static void broken_or_missing_file_says_nothing(void **state)
+static void broken_file_says_nothing(void **state)
 {
 	struct origin_edits *edits;
-	char path[64];
 
 	(void)state;
-	edge_test_file(
-		path,
+	const struct span text = span_str(
 		"{\"servers\": [{\"pool\": \"app\", \"address\": \"a:1\", \"added\": true}, {}]}");
 	assert_int_equal(origin_edits_new(&edits), 0);
-	assert_int_equal(origin_edits_load(edits, path), 0);
-	assert_int_equal(origin_edits_count(edits), 0);
-	unlink(path);
-	assert_int_equal(origin_edits_load(edits, path), 0);
+	assert_int_equal(origin_edits_parse(edits, text, "test"), 0);
 	assert_int_equal(origin_edits_count(edits), 0);
 	origin_edits_free(edits);
 }
@@ -106,7 +99,7 @@ int main(void)
 		cmocka_unit_test(only_what_was_said_is_applied),
 		cmocka_unit_test(who_is_as_listed_again_is_forgotten),
 		cmocka_unit_test(saved_edits_are_read_again),
-		cmocka_unit_test(broken_or_missing_file_says_nothing),
+		cmocka_unit_test(broken_file_says_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
