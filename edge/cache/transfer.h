@@ -33,5 +33,5 @@ struct transfer_reader {
 /* Consumes the whole frames at the start of *bytes. Returns false if the stream must end. */
 bool transfer_read(struct transfer_reader *reader, struct span *bytes, int64_t now_s);
 void transfer_reader_fini(struct transfer_reader *reader);
-/* Whether the old process has edge/control/upgrade_link.h. Call it before reading the stream. */
+/* Whether the old process has edge/purge/upgrade_link.h. Call it before reading the stream. */
 bool transfer_announces_link(int fd);

@@ -12,13 +12,13 @@
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "edge/conf/probe_offer.h"
-#include "edge/control/bad_content.h"
-#include "edge/control/cache_stores.h"
 #include "edge/control/cert_upgrade.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
 #include "edge/control/shutdown_wait.h"
 #include "edge/listen/listener.h"
+#include "edge/purge/bad_content.h"
+#include "edge/purge/cache_stores.h"
 #include "edge/trace/exporter.h"
 
 enum { RESOLVE_WAIT_MS = 3000 };

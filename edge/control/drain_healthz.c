@@ -9,9 +9,9 @@
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
 #include "core/state/saved_state.h"
-#include "edge/control/bad_content.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
+#include "edge/purge/bad_content.h"
 
 enum { MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/control/upgrade_link.h"
+#include "edge/purge/upgrade_link.h"
 #include "edge/rescue/target_selection.h"
 
 /* Ends the streams of a service; "": all, and TCP connections. Repeat it every second. */

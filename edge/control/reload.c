@@ -8,12 +8,12 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "edge/control/cache_stores.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/lost_pool.h"
-#include "edge/control/undo_purge.h"
 #include "edge/listen/listener.h"
 #include "edge/predict/predict.h"
+#include "edge/purge/cache_stores.h"
+#include "edge/purge/undo_purge.h"
 #include "edge/trace/exporter.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };

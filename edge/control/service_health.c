@@ -7,8 +7,8 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/conf/probe_offer.h"
-#include "edge/control/cache_stores.h"
 #include "edge/control/control_priv.h"
+#include "edge/purge/cache_stores.h"
 
 typedef void (*pool_fn)(const char *pool, void *arg);
 

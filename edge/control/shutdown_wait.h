@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "edge/control/cache_upgrade.h"
-#include "edge/control/purge_queue.h"
+#include "edge/purge/cache_upgrade.h"
+#include "edge/purge/purge_queue.h"
 
 /* NULL: out of memory. */
 struct shutdown_wait *shutdown_wait_new(const struct edge_env *env, struct upgrade_link *link,

@@ -3,7 +3,7 @@
  * fuzz: a purge as another edge says it: what is understood is said in the same way again.
  */
 #include "core/base/must.h"
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -37,7 +37,7 @@ MUTANTS = {
         "each part of a cached body overwrites the first", "edge/cache/body.c",
         "memcpy(object->bytes + object->filled,", "memcpy(object->bytes,", [step(15, "reload")]),
     checker.purged_body: Mutant(
-        "edges acknowledge a purge without applying it", "edge/control/cluster_purge.c",
+        "edges acknowledge a purge without applying it", "edge/purge/cluster_purge.c",
         "int r = edge_purge(config, purge, ret_n, reterr);", "int r = edge_purge_skip(config, purge);", [step(20, "reload")]),
     checker.valid_dns: Mutant(
         "the old key stops signing before the parent has the new DS record", "gtm/dnssec/key_roles.c",

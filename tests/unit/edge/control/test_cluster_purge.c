@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 
 static void each_purge_comes_back(void **state)
 {

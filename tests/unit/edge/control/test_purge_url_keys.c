@@ -5,7 +5,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/control/purge_url_keys.h"
+#include "edge/purge/purge_url_keys.h"
 
 static struct edge_config *plan_read(void)
 {

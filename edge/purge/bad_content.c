@@ -7,7 +7,7 @@
  * Each drained edge purges the copies at other edges itself. A purge from only one would be too
  * early for an edge that learns of the drain later, and supplies copies until then.
  */
-#include "edge/control/bad_content.h"
+#include "edge/purge/bad_content.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 
 struct purge_outcome {
 	int refusal;       /* 0, or what edge_purge() or cluster_purge_run() has returned */

@@ -2,7 +2,7 @@
  *
  * cache_stores: a store that a reload keeps is the same object in both configurations.
  */
-#include "edge/control/cache_stores.h"
+#include "edge/purge/cache_stores.h"
 
 void cache_stores_apply(const struct edge_config *config, int64_t now_s)
 {

@@ -3,7 +3,7 @@
  * purge_requests: a request becomes one purge, for both schemes. If it names a port, that may be
  * only the listener that it was sent to, so the URL without a port is purged too.
  */
-#include "edge/control/purge_requests.h"
+#include "edge/purge/purge_requests.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 
 /* Call after the workers were sent the restored configuration. Errors are logged. */
 void undo_purge(const struct edge_env *env, struct purge_relay *relay,

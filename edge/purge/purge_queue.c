@@ -4,7 +4,7 @@
  * just before it opens the files. A new process without an upgrade link never asks, so purges wait
  * from the beginning of its start.
  */
-#include "edge/control/purge_queue.h"
+#include "edge/purge/purge_queue.h"
 
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"

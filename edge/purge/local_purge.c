@@ -4,7 +4,7 @@
  * disk store sends a mail instead. A hung disk times out after 5 s, and later purges then do not
  * wait for it at all.
  */
-#include "edge/control/local_purge.h"
+#include "edge/purge/local_purge.h"
 
 #include <stdio.h>
 

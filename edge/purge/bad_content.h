@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 #include "edge/rescue/target_selection.h"
 
 /* NULL: out of memory. */

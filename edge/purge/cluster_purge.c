@@ -4,7 +4,7 @@
  * this one. Each edge applies it with the issuing member as its source, so the stores themselves
  * record how far they have got with each member.
  */
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  *
  * admin_purge: parses the query, starts the purge, and reports which edges have confirmed it.
  */
-#include "edge/control/admin_purge.h"
+#include "edge/purge/admin_purge.h"
 
 #include "cluster/agent/cluster.h"
 #include "core/admin/route_scopes.h"

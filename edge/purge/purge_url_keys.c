@@ -3,7 +3,7 @@
  * purge_url_keys: the URL becomes a request, which is matched like a client's to find the service,
  * the routes and the cache keys.
  */
-#include "edge/control/purge_url_keys.h"
+#include "edge/purge/purge_url_keys.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "edge/control/upgrade_link.h"
+#include "edge/purge/upgrade_link.h"
 
 /* NULL: out of memory. */
 struct cache_upgrade *cache_upgrade_new(const struct edge_env *env, struct upgrade_link *link);

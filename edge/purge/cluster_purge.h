@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cluster/agent/cluster.h"
-#include "edge/control/local_purge.h"
+#include "edge/purge/local_purge.h"
 
 /* NULL: out of memory. Free it after the mailbox has closed; that accepts NULL. */
 struct cluster_purge *cluster_purge_new(const struct edge_env *env, const struct upgrade_link *link,

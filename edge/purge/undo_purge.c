@@ -3,7 +3,7 @@
  * undo_purge: compares, for each service, the settings that decide what its cached routes fetch and
  * store. The lists in a configuration's JSON form have the same order as its structs.
  */
-#include "edge/control/undo_purge.h"
+#include "edge/purge/undo_purge.h"
 
 #include <stdio.h>
 
@@ -11,7 +11,7 @@
 #include "core/base/obj.h"
 #include "core/conf/conf_redacted_json.h"
 #include "core/log/log.h"
-#include "edge/control/cache_stores.h"
+#include "edge/purge/cache_stores.h"
 
 static const char *const host_keys[] = { "hosts", "listeners", NULL };
 static const char *const service_keys[] = { "route_order", "normalize_paths", "request_headers",

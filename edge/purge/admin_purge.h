@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "edge/control/purge_queue.h"
+#include "edge/purge/purge_queue.h"
 
 struct admin_purge {
 	const struct edge_env *env;

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/base/json.h"
-#include "edge/control/purge_relay.h"
+#include "edge/purge/purge_relay.h"
 
 struct upgrade_link;
 

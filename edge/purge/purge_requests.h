@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "edge/control/purge_queue.h"
 #include "edge/exchange/route/purge_stage.h"
+#include "edge/purge/purge_queue.h"
 
 void purge_requests_open(struct purge_inbox *inbox, struct mailbox *mailbox,
 			 struct purge_queue *queue);

@@ -5,8 +5,8 @@
  */
 #pragma once
 
-#include "edge/control/purge_url_keys.h"
-#include "edge/control/upgrade_link.h"
+#include "edge/purge/purge_url_keys.h"
+#include "edge/purge/upgrade_link.h"
 
 struct purge_result {
 	unsigned n_records; /* as from edge_purge() */

@@ -3,13 +3,13 @@
  * purge_relay: a packet is a purge in the format of a cluster event, and one byte confirms it. The
  * old process derives the cache keys itself, because its routes and stores may differ.
  */
-#include "edge/control/purge_relay.h"
+#include "edge/purge/purge_relay.h"
 
 #include <poll.h>
 #include <sys/socket.h>
 
 #include "core/base/obj.h"
-#include "edge/control/cluster_purge.h"
+#include "edge/purge/cluster_purge.h"
 
 enum { CONFIRM_MS = 250, PACKET_BYTES = 2 * PURGE_MAX_BYTES };
 

@@ -4,7 +4,7 @@
  * it. Objects must come from the workers' malloc arenas, or their memory would not be reused after
  * eviction.
  */
-#include "edge/control/cache_upgrade.h"
+#include "edge/purge/cache_upgrade.h"
 
 #include <fcntl.h>
 
@@ -12,7 +12,7 @@
 #include "core/listen/sock_state_channel.h"
 #include "daemon/lifecycle/worker_thread.h"
 #include "edge/cache/transfer.h"
-#include "edge/control/cache_stores.h"
+#include "edge/purge/cache_stores.h"
 
 /* One read holds the positions of PURGE_SOURCES_MAX members. */
 enum { READ_BYTES = 128 << 10, BUFFER_MAX_BYTES = 4 << 20 };

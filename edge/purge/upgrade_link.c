@@ -3,7 +3,7 @@
  * upgrade_link: the new process sends the old one two packet sockets through the state channel, one
  * for the purge relay and one for this link. A call has "call" and "id", and its reply "reply_to".
  */
-#include "edge/control/upgrade_link.h"
+#include "edge/purge/upgrade_link.h"
 
 #include <fcntl.h>
 #include <poll.h>
