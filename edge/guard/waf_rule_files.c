@@ -179,12 +179,8 @@ static int ruleset_add_edited(const struct waf_loader *loader, const void *place
 	if (!content)
 		return ruleset_error(loader, place,
 				     "a rule file exceeds the limit of 4 MiB; split it");
-	if (ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at) == 0)
-		return 0;
-	char message[RETERR_BYTES + NAME_MAX]; /* the library knows no file name for a text */
-
-	snprintf(message, sizeof(message), "%.200s: %s", basename(path), loader->reterr);
-	return ruleset_error(loader, place, message);
+	return err_pass(
+		ruleset_add_text(loader, place, (const char *)span_skip_bom(span_str(content)).at));
 }
 
 static int ruleset_read_error(const struct waf_loader *loader, const void *place, const char *path,
@@ -422,9 +418,15 @@ static int crs_rules_add(const struct waf_loader *loader, const struct crs *crs)
 	if (r == 0)
 		r = crs_files_add(loader, crs->place, crs->rules, "../plugins/*-after.conf",
 				  WAF_FILE_CRS);
-	if (r == 0 && (crs_path_exists(crs->rules, CRS_AFTER, path) ||
+	if (r < 0 || !(crs_path_exists(crs->rules, CRS_AFTER, path) ||
 		       crs_path_exists(crs->setup_directory, CRS_AFTER, path)))
-		r = ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER);
+		return err_pass(r);
+	r = ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER);
+	if (r < 0) { /* no key names this file, and some of the library's messages omit it */
+		size_t len = strlen(loader->reterr);
+
+		snprintf(loader->reterr + len, RETERR_BYTES - len, "(" CRS_AFTER ")");
+	}
 	return err_pass(r);
 }
 
