@@ -141,6 +141,12 @@ const char *api_address(const struct api_endpoint *endpoint)
 	return endpoint->local ? local_admin_address(endpoint->local) : endpoint->admin;
 }
 
+bool api_may_read(const struct api_endpoint *endpoint)
+{
+	return !endpoint->signer ||
+	       scopes_have(span_str(endpoint->signer->cert.scopes), SCOPES_THAT_READ);
+}
+
 void path_add(struct buf *path, const char *key, const char *value)
 {
 	if (!value)
@@ -223,14 +229,7 @@ static void add_signature_hint(struct api_response *resp, const struct api_call 
 	    !json_object_get(resp->json, "signature"))
 		snprintf(resp->error + len, API_ERROR_MAX - len,
 			 ". The operator key was ignored: from another host it needs a cluster:// "
-			 "or "
-			 "https:// endpoint, and standalone members and release 0.1.0 do not "
-			 "accept it");
-	else if (call->endpoint->signer && call->endpoint->signer->cert.scopes[0] &&
-		 (strstr(resp->error, "key belongs to another cluster") ||
-		  strstr(resp->error, "headers are malformed")))
-		snprintf(resp->error + len, API_ERROR_MAX - len,
-			 ". Release 0.2.0 refuses every key that has scopes in this way");
+			 "or https:// endpoint, and standalone members do not accept it");
 }
 
 /* Returns the recipient for the second attempt, or NULL if there is to be none. */
@@ -295,12 +294,21 @@ static void on_api_response(const struct http_call_response *response, void *arg
 
 /* ---- the request ---- */
 
+static bool api_names_member(const struct api_request *req)
+{
+	return req->at && req->at[0] != '@';
+}
+
+const char *api_recipient(const struct api_endpoint *endpoint, const struct api_request *req)
+{
+	return endpoint->at && !api_names_member(req) ? endpoint->at : req->at;
+}
+
 static void build_admin_url(struct api_call *call, const struct api_request *req)
 {
 	const struct api_endpoint *endpoint = call->endpoint;
 	const char *address = api_address(endpoint);
-	bool is_named = req->at && req->at[0] != '@';
-	const char *at = endpoint->at && !is_named ? endpoint->at : req->at;
+	const char *at = api_recipient(endpoint, req);
 	struct buf *url = &call->url;
 
 	if (unix_socket_of(endpoint))
@@ -313,7 +321,7 @@ static void build_admin_url(struct api_call *call, const struct api_request *req
 	call->target_offset = url->len;
 	buf_add_str(url, req->path);
 	path_add(url, "at", at);
-	path_add(url, "via", is_named ? endpoint->via : NULL);
+	path_add(url, "via", api_names_member(req) ? endpoint->via : NULL);
 	call->is_forwarded = at != NULL;
 }
 

@@ -20,6 +20,7 @@ struct api_endpoint {
 	const char *at;    /* --at: the member to forward requests to */
 	const char *token_file, *ca, *certificate, *key;
 	struct local_admin *local; /* set if `admin` is only the default: it chooses the endpoint */
+	struct release_check *release; /* see release_check_send() */
 
 	const char *operator_key; /* the file, from which command_run() sets the next two */
 	const struct operator_key *signer; /* signs each request */
@@ -39,6 +40,8 @@ struct api_endpoint {
 /* Takes unset options from their environment variables, and then applies the default address. */
 void api_set_defaults(struct api_endpoint *endpoint);
 const char *api_address(const struct api_endpoint *endpoint); /* the address in use */
+/* False if the operator key has no scope for /status. A refusal would be logged. */
+bool api_may_read(const struct api_endpoint *endpoint);
 
 struct api_request {
 	const char *path;   /* with its query */
@@ -50,6 +53,9 @@ struct api_request {
 	int64_t timeout_ms; /* 0: API_TIMEOUT_MS */
 	bool wants_text;    /* the response body is returned as one JSON string */
 };
+
+/* The member or role to which a request is forwarded, or NULL. */
+const char *api_recipient(const struct api_endpoint *endpoint, const struct api_request *req);
 
 struct api_response {
 	int r; /* 0; -EHOSTUNREACH: no response; -EACCES: forbidden or untrusted; -EIO: other */

@@ -95,8 +95,8 @@ static void serve_events(struct admin_request *request, void *arg)
 	}
 	json_t *events = local_events(dashboard, (int64_t)after_us, TIMELINE_MAX_EVENTS,
 				      request->caller.may_change);
-	admin_reply_json(request, json_pack("{s:s, s:o}", "member", dashboard->setup.name, "events",
-					    events));
+	admin_reply_json(request, json_pack("{s:s, s:s, s:o}", "member", dashboard->setup.name,
+					    "version", MERIDIAN_VERSION, "events", events));
 }
 
 static void write_overview_body(struct admin_request *request, void *arg)
