@@ -152,8 +152,8 @@ int collect_files(struct collector *collector)
 		secret_buf_fini(archive); /* it holds only this GTM's files */
 	}
 	return command_fail(collector->ctl, COMMAND_FAILED,
-			    "no GTM returned its state; a backup needs a live GTM with release "
-			    "0.3.0 and the current revision");
+			    "no GTM returned its state; a backup needs a live GTM with the "
+			    "current revision");
 }
 
 int compare_zone_versions(const json_t *a, const json_t *b)

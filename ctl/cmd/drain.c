@@ -166,7 +166,7 @@ static int send_drain(struct ctl *ctl, const struct drain_args *args, const char
 /* Call after /drain has failed. True if that leaves out no drain. */
 static bool is_gtm_without_edges(struct ctl *ctl)
 {
-	if (ctl->api.at || !strstr(buf_text(&ctl->err) ?: "", "this is a GTM"))
+	if (ctl->api.at)
 		return false;
 	CLEANUP(json_drop)
 	json_t *root = command_try_get(ctl, (struct api_request){ .path = "/status" });
@@ -175,7 +175,7 @@ static bool is_gtm_without_edges(struct ctl *ctl)
 		if (runs_as_edge(member))
 			return false;
 	}
-	return root != NULL;
+	return has_text(root, "program", "meridian-gtm");
 }
 
 static void print_gtm_drains(struct buf *out, const json_t *root, const char *region)
@@ -207,7 +207,7 @@ static int list_drains(struct ctl *ctl, const char *region)
 {
 	int status = send_drain(ctl, &(struct drain_args){ .spec.region = region }, NULL);
 
-	if (status != COMMAND_OK && !region && is_gtm_without_edges(ctl)) {
+	if (status == COMMAND_FAILED && !region && is_gtm_without_edges(ctl)) {
 		buf_reset(&ctl->err);
 		return command_show(ctl, &(struct api_request){ .path = "/override" },
 				    &(struct command_view){ print_all_gtm_drains, "" });
@@ -224,19 +224,6 @@ static int list_drains(struct ctl *ctl, const char *region)
 			ctl,
 			"no GTM answered, so drains of the region and its services are not listed");
 	print_gtm_drains(&ctl->out, root, region);
-	return status;
-}
-
-/* An older release rejects the request, but cannot name the option. */
-static int explain_drain_refusal(struct ctl *ctl, bool is_bad, int status)
-{
-	const char *error = is_bad ? buf_text(&ctl->err) : NULL;
-
-	if (error && (strstr(error, "expected up, down") || strstr(error, "expected ?on=")))
-		command_warn(
-			ctl,
-			"nothing was drained: the member runs release 0.2.0 or older, which lacks "
-			"--bad-content; drain without it, and then run `meridianctl purge --all`");
 	return status;
 }
 
@@ -274,9 +261,7 @@ static int drain_clients(struct ctl *ctl, const struct drain_args *args, const c
 		return command_fail(ctl, COMMAND_USAGE, "%s", error);
 	if (ctl->as_json)
 		ctl->out_file = NULL;
-	int status = explain_drain_refusal(ctl, args->is_bad,
-					   target.region ? override_send(ctl, &args->spec)
-							 : send_drain(ctl, args, edge));
+	int status = target.region ? override_send(ctl, &args->spec) : send_drain(ctl, args, edge);
 	bool waits = args->waits && status == COMMAND_OK;
 	CLEANUP(json_drop) json_t *result = json_object();
 
@@ -284,8 +269,6 @@ static int drain_clients(struct ctl *ctl, const struct drain_args *args, const c
 		override_suggest_endpoint(ctl, edge);
 	if (status == COMMAND_OK && !target.region && ctl->command == &command_drain)
 		drain_warn_of_last_edge(ctl, &target);
-	if (status == COMMAND_OK && args->spec.deadline)
-		status = drain_check_deadline(ctl, &target);
 	if (waits)
 		status = drain_wait(ctl, &target, timeout_ms, result);
 	ctl->out_file = out_file;

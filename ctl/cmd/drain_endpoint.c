@@ -7,33 +7,8 @@
 #include <poll.h>
 
 #include "core/base/plain_text.h"
-#include "ctl/cmd/drain_wait.h"
 
 enum { POLL_MS = 1000, GOSSIP_MS = 2000 /* until all GTMs know of a change */ };
-
-/* False if a GTM ignores the drain, or if that is unknown. */
-static bool all_gtms_drain_endpoints(struct ctl *ctl)
-{
-	CLEANUP(json_drop)
-	json_t *status =
-		command_try_get(ctl, (struct api_request){ .path = "/status", .at = "@gtm" });
-	bool all_do = status != NULL;
-
-	if (!status)
-		command_warn(ctl, "the drain applies, but no GTM has reported whether all know it");
-	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
-		if (!has_role(member, "gtm") || !has_live_state(member) ||
-		    !drain_member_is_older(member))
-			continue;
-		command_warn(ctl,
-			     "%s runs release %s, which ignores this drain and still answers with "
-			     "the endpoint; upgrade it, or remove the endpoint from its "
-			     "configuration",
-			     string_at(member, "name"), string_at(member, "version"));
-		all_do = false;
-	}
-	return all_do;
-}
 
 /* `path` reads the endpoint's state. The TTL counts from the last time that DNS failed open. */
 static int wait_for_endpoint(struct ctl *ctl, const char *path, int64_t timeout_ms)
@@ -109,10 +84,6 @@ int drain_endpoint(struct ctl *ctl, const char *endpoint, const struct override 
 		ctl,
 		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
 		&root);
-	/* An older release misses the parameter `region`. */
-	if (status != COMMAND_OK && strstr(buf_text(&ctl->err) ?: "", "no such region"))
-		command_warn(ctl, "nothing was changed: the GTM runs release 0.3.0 or older, which "
-				  "cannot drain endpoints; upgrade it");
 	if (status != COMMAND_OK)
 		return status;
 	const json_t *state = json_object_get(root, "endpoint");
@@ -125,12 +96,10 @@ int drain_endpoint(struct ctl *ctl, const char *endpoint, const struct override 
 	if (json_object_get(state, "fails_open"))
 		command_warn(ctl, "warning: clients of %s %s", string_at(state, "fails_open"),
 			     string_at(state, "why"));
-	if (json_object_get(state, "drain") && !all_gtms_drain_endpoints(ctl))
-		status = COMMAND_FAILED;
-	if (wait_ms >= 0 && status == COMMAND_OK)
+	if (wait_ms >= 0) {
 		status = wait_for_endpoint(ctl, buf_text(&path), wait_ms);
-	if (wait_ms >= 0)
 		json_object_set_new(root, "wait", json_pack("{s:b}", "done", status == COMMAND_OK));
+	}
 	if (ctl->as_json)
 		command_print_json(ctl, root);
 	else if (wait_ms >= 0 && status == COMMAND_OK)

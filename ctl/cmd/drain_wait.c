@@ -17,7 +17,6 @@ enum {
 	POLL_TIMEOUT_MS = 2000,
 	PROGRESS_MS = 5000, /* and between polls of the GTM, whose status can be large */
 	GOSSIP_MS = 2000,   /* until all GTMs know of a change */
-	DEFAULT_TTL_S = 30,
 	MIN_QUIET_S = 5,
 	MAX_QUIET_S = 30,
 };
@@ -59,41 +58,6 @@ static bool is_drained_edge(const json_t *member, const char *region)
 {
 	return has_role(member, "edge") && has_text(member, "region", region) &&
 	       !has_text(member, "state", "left");
-}
-
-bool drain_member_is_older(const json_t *member)
-{
-	const char *version = string_at(member, "version");
-
-	return version[0] == '0' && strverscmp(version, "0.4") < 0;
-}
-
-static bool lacks_deadlines(struct ctl *ctl, const json_t *member, const char *name_key)
-{
-	if (!drain_member_is_older(member))
-		return false;
-	command_warn(ctl,
-		     "%s runs release %s, which ignores --deadline, so streams may stay open; the "
-		     "drain itself applies",
-		     string_at(member, name_key), string_at(member, "version"));
-	return true;
-}
-
-int drain_check_deadline(struct ctl *ctl, const struct drain_target *target)
-{
-	CLEANUP(json_drop) json_t *status = drained_status(ctl, target);
-	bool any = !target->region && lacks_deadlines(ctl, status, "node");
-
-	if (!status)
-		return command_fail(ctl, COMMAND_UNREACHABLE,
-				    "the drain applies, but no member has reported whether all "
-				    "know --deadline");
-	JSON_EACH (member, target->region ? status_members(status) : NULL) {
-		if (is_drained_edge(member, target->region) ||
-		    (has_role(member, "gtm") && has_live_state(member)))
-			any |= lacks_deadlines(ctl, member, "name");
-	}
-	return any ? COMMAND_FAILED : COMMAND_OK;
 }
 
 /* ---- writes ---- */
@@ -201,13 +165,7 @@ static const char *wait_read_names(struct drain_wait *wait, const json_t *status
 			if (!has_text(site, "region", wait->region) ||
 			    (service && !has_text(name, "service", service)))
 				continue;
-			int64_t ttl_s = number_at(name, "ttl_s");
-			if (!ttl_s && !wait->ttl_s)
-				command_warn(wait->ctl,
-					     "the GTM runs a release before 0.4.0, and reports no "
-					     "TTL; assuming %d s",
-					     DEFAULT_TTL_S);
-			wait->ttl_s = MAX(wait->ttl_s, ttl_s ? ttl_s : (int64_t)DEFAULT_TTL_S);
+			wait->ttl_s = MAX(wait->ttl_s, (int64_t)number_at(name, "ttl_s"));
 			/* Draining edges do not count as live, and are the last resort. */
 			if (flag_at(name, "known") && flag_at(site, "in_dns") &&
 			    !flag_at(site, "up") &&
@@ -268,16 +226,7 @@ static void wait_poll_gtm(struct drain_wait *wait)
 
 /* ---- the edges ---- */
 
-static long long scraped_value(const json_t *text, const char *name)
-{
-	char line[96];
-
-	snprintf(line, sizeof(line), "\nmeridian_edge_%s ", name);
-	const char *at = strstr(json_string_value(text), line);
-	return at ? strtoll(at + strlen(line), NULL, 10) : 0;
-}
-
-/* An edge before 0.4.0 has only its totals. Returns NULL without an answer. */
+/* Returns NULL without an answer. */
 static json_t *wait_ask_edge(const struct drain_wait *wait, const char *name, const char *what)
 {
 	CLEANUP(buf_fini) struct buf path;
@@ -288,22 +237,7 @@ static json_t *wait_ask_edge(const struct drain_wait *wait, const char *name, co
 	struct api_request request = { .path = buf_text(&path) ?: "/drain",
 				       .at = wait->target->region ? name : wait->target->edge,
 				       .timeout_ms = POLL_TIMEOUT_MS };
-	CLEANUP(json_drop) json_t *root = command_try_get(wait->ctl, request);
-	if (!json_object_get(root, "drains"))
-		return TAKE(root);
-	request.path = "/metrics";
-	request.wants_text = true;
-	CLEANUP(json_drop) json_t *text = command_try_get(wait->ctl, request);
-	if (!json_is_string(text))
-		return NULL;
-	return json_pack("{s:b, s:b, s:I, s:I}", "older", true, "draining",
-			 flag_at(root, "draining"), "open",
-			 scraped_value(text, "requests_open") +
-				 scraped_value(text, "tcp_connections_open"),
-			 "finished",
-			 scraped_value(text, "requests_total") -
-				 scraped_value(text, "probe_responses_total") +
-				 scraped_value(text, "tcp_connections_total"));
+	return command_try_get(wait->ctl, request);
 }
 
 static int64_t wait_quiet_ms(const struct drain_wait *wait)
@@ -390,12 +324,8 @@ static void wait_report_edges(struct drain_wait *wait)
 				     name);
 			continue;
 		}
-		command_warn(ctl, "%s: %lld requests/s, %lld open%s", name,
-			     number_at(edge, "requests_per_s"), number_at(edge, "open"),
-			     flag_at(edge, "older")
-				     ? " (all services); a release before 0.4.0 neither closes "
-				       "keep-alive connections nor names clients"
-				     : "");
+		command_warn(ctl, "%s: %lld requests/s, %lld open", name,
+			     number_at(edge, "requests_per_s"), number_at(edge, "open"));
 		CLEANUP(json_drop)
 		json_t *now = number_at(edge, "open") ? wait_ask_edge(wait, name, "clients") : NULL;
 		json_object_set(edge, "clients", json_object_get(now, "clients"));

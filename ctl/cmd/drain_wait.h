@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drain_wait: what follows a drain that has been set: `--wait`, and the check that all members know
- * `--deadline`. The functions return enum command_exit.
+ * drain_wait: what follows a drain that has been set: `--wait`, which returns enum command_exit.
  */
 #pragma once
 
@@ -12,10 +11,6 @@ struct drain_target {
 	const char *edge;             /* NULL: the connected one */
 };
 
-/* True if a member of a view, or the one of a /status, runs a release before 0.4.0. */
-bool drain_member_is_older(const json_t *member);
-/* Fails if members run a release that ignores the deadline, and names them. */
-int drain_check_deadline(struct ctl *ctl, const struct drain_target *target);
 /* Returns when the traffic has left. Sets `result`, an object for --json, and prints it as text. */
 int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeout_ms,
 	       json_t *result);

@@ -46,7 +46,7 @@ static void query_member_events(struct ctl *ctl, struct event_reader *reader, co
 	ctl->send(&ctl->api, &(struct api_request){ .path = buf_text(&path), .at = at }, &answer);
 	if (answer.r == 0 && strcmp(string_at(answer.json, "member"), first) != 0)
 		collect_events(reader, at, answer.json);
-	if (answer.r < 0 && !is_standalone_error(&answer) && !flag_at(reader->unreachable, at)) {
+	if (answer.r < 0 && !flag_at(reader->unreachable, at) && !command_is_standalone(ctl)) {
 		command_warn(ctl, "cannot get the events of %s: %s", at[0] == '@' ? "a GTM" : at,
 			     answer.error);
 	}

@@ -103,17 +103,6 @@ static const struct command_view explanation_view = {
 	print_explanation, "the response has no explanation: is this a GTM?"
 };
 
-/* Release 0.1.0 ignores the resolver, and would explain another query. */
-static int print_resolver_explanation(struct buf *out, const json_t *root)
-{
-	return json_object_get(root, "resolver") ? print_explanation(out, root) : err_new(-ENOENT);
-}
-
-static const struct command_view resolver_explanation_view = {
-	print_resolver_explanation,
-	"the response does not name the resolver: --resolver needs a GTM of release 0.2.0 or later"
-};
-
 static bool is_ip_or_prefix(const char *text, unsigned min_bits)
 {
 	struct prefix prefix;
@@ -157,7 +146,7 @@ static int cmd_explain(struct ctl *ctl, int argc, char **argv)
 	if (resolver)
 		path_add(&path, "resolver", resolver);
 	return command_show(ctl, &(struct api_request){ .path = buf_text(&path), .at = "@gtm" },
-			    resolver ? &resolver_explanation_view : &explanation_view);
+			    &explanation_view);
 }
 
 /* clang-format off */

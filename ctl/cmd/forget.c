@@ -70,6 +70,10 @@ static int cmd_forget(struct ctl *ctl, int argc, char **argv)
 				    "the arguments are too long for one request");
 	send_forget(ctl, &req, &answer);
 	CLEANUP(json_drop) json_t *json = answer.json;
+	if (answer.status == 404 && command_is_standalone(ctl)) {
+		command_warn_standalone(ctl);
+		return COMMAND_FAILED;
+	}
 	if (answer.r < 0) {
 		int status = command_failure(ctl, &req, &answer);
 

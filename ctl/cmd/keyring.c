@@ -147,9 +147,10 @@ static int cmd_keyring(struct ctl *ctl, int argc, char **argv)
 		}
 		snprintf(path, sizeof(path), "%s%.0llu%s", verb->path, (unsigned long long)id,
 			 force ? "&force=1" : "");
-		return command_show(ctl,
-				    &(struct api_request){ .path = path, .method = verb->method },
-				    &verb->view);
+		struct api_request req = { .path = path, .method = verb->method };
+		if (ctl->api.signer && !ctl->api.at && command_is_regional(ctl))
+			req.at = "@gtm";
+		return command_show(ctl, &req, &verb->view);
 	}
 	return command_usage(ctl);
 }

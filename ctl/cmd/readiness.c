@@ -108,12 +108,8 @@ static int cmd_readiness(struct ctl *ctl, int argc, char **argv)
 
 		ctl->send(&ctl->api, &request, &answer);
 		CLEANUP(json_drop) json_t *root = answer.json;
-		if (answer.status == 404 && !is_standalone_error(&answer))
-			return command_fail(ctl, COMMAND_FAILED,
-					    "the report needs a GTM of release 0.4.0 or later; "
-					    "choose one with --at");
 		if (answer.r != 0)
-			return command_failure(ctl, &request, &answer);
+			return command_gtm_failure(ctl, &request, &answer);
 		if (flag_at(root, "pending")) {
 			(void)poll(NULL, 0, POLL_MS);
 			continue;

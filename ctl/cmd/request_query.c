@@ -37,7 +37,7 @@ void request_query_try(struct ctl *ctl, struct api_request request, struct api_r
 
 	request.at = is_personal ? command_role(ctl, "@gtm") : "@gtm";
 	ctl->send(&ctl->api, &request, ret_answer);
-	if (!request.at || ctl->api.at || (ret_answer->status != 404 && ret_answer->status < 502))
+	if (!request.at || ctl->api.at || ret_answer->status < 502)
 		return;
 	json_decref(ret_answer->json);
 	request.at = NULL; /* its response names the members that it cannot ask */
@@ -57,11 +57,6 @@ int request_query_send(struct ctl *ctl, struct buf *path, json_t **ret_json)
 		return COMMAND_OK;
 	if (answer.status == 400)
 		return command_fail(ctl, COMMAND_USAGE, "%s", string_at(answer.json, "error"));
-	if (answer.status == 404)
-		return command_fail(ctl, COMMAND_FAILED,
-				    "%s runs a release before 0.4.0; upgrade it, or choose a newer "
-				    "GTM with --at",
-				    ctl->api.at ?: api_address(&ctl->api));
 	return command_failure(ctl, &request, &answer);
 }
 

@@ -22,9 +22,8 @@ struct restart_run {
 	bool is_all, is_dry_run, is_forced;
 	int64_t drain_ms, timeout_ms; /* drain_ms -1: the TTL */
 	long long id;                 /* of this command's leases */
-	long long ttl_s;              /* from restart_is_redundant(); -1: unknown */
+	long long ttl_s;              /* from restart_is_redundant() */
 	json_t *gtms;                 /* owned; the latest /status of each live GTM */
-	bool is_unsupported;          /* the last request failed because the route is unknown */
 	char why[API_ERROR_MAX];      /* set by each function that fails */
 };
 
@@ -74,8 +73,6 @@ static json_t *restart_request(struct restart_run *run, const char *at, const ch
 	run->ctl->send(&run->ctl->api, &req, &answer);
 	if (answer.r == 0)
 		return answer.json;
-	/* A member checks the scope first, and needs admin for a route that it does not know. */
-	run->is_unsupported = answer.status == 404 || strstr(answer.error, "needs the scope admin");
 	restart_fail(run, "%s",
 		     answer.status == 409 ? string_at(answer.json, "error") : answer.error);
 	json_decref(answer.json);
@@ -168,8 +165,7 @@ static bool restart_has_other_gtm(struct restart_run *run, const json_t *member)
 		}
 		CLEANUP(json_drop)
 		json_t *state = restart_request(run, string_at(gtm, "node"), "/restart");
-		if (flag_at(gtm, "catching_up") ||
-		    !(state ? has_text(state, "state", "idle") : run->is_unsupported))
+		if (flag_at(gtm, "catching_up") || !has_text(state, "state", "idle"))
 			continue;
 		JSON_EACH (zone, json_object_get(gtm, "zones")) {
 			if (number_at(zone, "names")) /* a secondary may still lack the zone */
@@ -201,8 +197,7 @@ static bool restart_is_redundant(struct restart_run *run, const json_t *member)
 			if (!site)
 				continue;
 			is_steered = true;
-			bool has_ttl = run->ttl_s >= 0 && json_object_get(steered, "ttl_s");
-			run->ttl_s = has_ttl ? MAX(run->ttl_s, number_at(steered, "ttl_s")) : -1;
+			run->ttl_s = MAX(run->ttl_s, number_at(steered, "ttl_s"));
 			if (restart_service_works(edge, string_at(steered, "service")) &&
 			    number_at(site, "working_edges") <= !flag_at(edge, "draining") &&
 			    !flag_at(site, "can_fail_over"))
@@ -411,15 +406,6 @@ static bool restart_member(struct restart_run *run, const json_t *member, json_t
 
 /* ---- the plan ---- */
 
-/* Every release has this metric. */
-static bool restart_is_needed_by_old(struct ctl *ctl, const char *name)
-{
-	const struct api_request req = { .path = "/metrics", .at = name, .wants_text = true };
-	CLEANUP(json_drop) json_t *metrics = command_try_get(ctl, req);
-
-	return !strstr(json_string_value(metrics) ?: "", "\nmeridian_config_restart_needed 0\n");
-}
-
 /* Returns the member's result, with the reason in `why`, or NULL if it needs no restart. */
 static const char *restart_plan_member(struct restart_run *run, const json_t *member)
 {
@@ -430,22 +416,16 @@ static const char *restart_plan_member(struct restart_run *run, const json_t *me
 		return run->ctl->n_words ? "refused" : "skipped";
 	}
 	CLEANUP(json_drop) json_t *state = restart_request(run, name, "/restart");
-	if (!state && !run->is_unsupported)
+	if (!state)
 		return "refused";
-	if (!run->is_all &&
-	    !(state ? flag_at(state, "restart_needed") : restart_is_needed_by_old(run->ctl, name)))
+	if (!run->is_all && !flag_at(state, "restart_needed"))
 		return NULL;
 	bool is_redundant = restart_is_redundant(run, member) && restart_has_capacity(run, member);
 	size_t len = is_redundant ? 0 : strlen(run->why);
 	run->why[len] = '\0';
-	if (!state)
-		restart_fail(run, "its release, or that of the admin endpoint, is too old for this "
-				  "command; upgrade it, or run systemctl reload on its host");
-	else if (!flag_at(state, "supervised"))
+	if (!flag_at(state, "supervised"))
 		restart_fail(run, "no supervisor would start it again; use the packaged systemd "
 				  "unit, or set MERIDIAN_SUPERVISED=1 in another supervisor");
-	else if (run->ttl_s < 0 && run->drain_ms < 0)
-		restart_fail(run, "a GTM is too old to report the TTL; pass --drain-time");
 	else if (!is_redundant && !run->is_forced)
 		snprintf(run->why + len, sizeof(run->why) - len, "; --force restarts it anyway");
 	else

@@ -280,15 +280,21 @@ static int print_details(struct buf *out, const json_t *root)
 		     : print_edge_primary(out, json_object_get(root, "primary"), view);
 }
 
+/* An origin that waits for its first check has a reason. */
+static bool is_unchecked(const json_t *origin)
+{
+	if (!has_text(origin, "health", "unknown") || span_at(origin, "reason").len)
+		return false;
+	return !json_is_object(json_object_get(origin, "check"));
+}
+
 static void print_unchecked(struct buf *out, const json_t *pools)
 {
 	size_t n = 0;
 
 	JSON_EACH (pool, pools) {
 		JSON_EACH (origin, json_object_get(pool, "origins"))
-			n += has_text(origin, "health", "unknown") &&
-			     !json_is_object(json_object_get(origin, "check")) &&
-			     !has_text(origin, "reason", "not checked yet");
+			n += is_unchecked(origin);
 	}
 	if (n > 0)
 		buf_printf(out,
@@ -357,27 +363,6 @@ static void remove_edge_lists(json_t *overview)
 	}
 }
 
-/* The overview's warnings have the problems of only one GTM's dynamic updates. */
-static void add_other_gtms_problems(struct ctl *ctl, json_t *overview)
-{
-	const char *name;
-	json_t *state;
-
-	if (!number_at(overview, "dynamic_zones"))
-		return;
-	json_object_foreach (json_object_get(overview, "gtms"), name, state) {
-		if (has_text(overview, "steered_by", name) ||
-		    !has_text(json_object_get(overview, "gtms"), name, "alive"))
-			continue;
-		CLEANUP(json_drop)
-		json_t *zones =
-			command_try_get(ctl, (struct api_request){ .path = "/zones", .at = name });
-
-		json_array_extend(json_object_get(overview, "warnings"),
-				  json_object_get(zones, "problems"));
-	}
-}
-
 /* If the overview is unavailable, the error is printed and the rest is still shown. */
 static int show_status(struct ctl *ctl, void *arg)
 {
@@ -389,9 +374,7 @@ static int show_status(struct ctl *ctl, void *arg)
 		return status;
 	status = command_send(ctl, &(struct api_request){ .path = "/overview" }, &overview);
 	remove_edge_lists(overview);
-	if (ctl->as_json || !json_object_get(overview, "problems"))
-		add_other_gtms_problems(ctl, overview);
-	json_object_set_new(root, "problems", status_problems_get(root, overview));
+	json_object_set_new(root, "problems", status_problems_get(overview));
 	status_worst_add(ctl, json_object_get(root, "problems"), overview);
 	json_object_del(overview, "problems");
 	json_object_set(root, "overview", overview);

@@ -6,10 +6,9 @@
 
 #include "core/base/json.h"
 
-/* The overview's list. A daemon before 0.3.0 has none, so it is then derived from /status and
- * /overview, and says that it is incomplete. Either may be NULL. The caller owns the result, which
- * is NULL without memory. */
-json_t *status_problems_get(const json_t *status, const json_t *overview);
+/* The overview's list, or else one line that says that it is unknown. The caller owns the result,
+ * which is NULL without memory. */
+json_t *status_problems_get(const json_t *overview);
 /* Prints "OK" or the number of problems. */
 void status_problems_print_verdict(struct buf *out, const json_t *problems);
 /* Unless `lists_all`, only the first few problems of each kind are printed. */

@@ -12,14 +12,12 @@
 #include "ctl/cmd/status_problems.h"
 #include "ctl/cmd/top_history.h"
 
+/* In a cluster, a GTM lists at least itself. */
 static bool is_standalone(const json_t *overview)
 {
-	JSON_EACH (warning, json_object_get(overview, "warnings")) {
-		if (json_is_string(warning) &&
-		    strstr(json_string_value(warning), "is in no cluster"))
-			return true;
-	}
-	return false;
+	if (json_object_get(overview, "steered_by"))
+		return json_object_size(json_object_get(overview, "gtms")) == 0;
+	return flag_at(overview, "standalone_edge");
 }
 
 static int print_top(struct buf *out, const json_t *overview)
@@ -32,8 +30,7 @@ static int print_top(struct buf *out, const json_t *overview)
 	if (is_standalone(overview))
 		buf_add_str(out, "This member is standalone, and top shows traffic only in a "
 				 "cluster. Use top --by path, or top --since 5m.\n");
-	CLEANUP(json_drop) json_t *problems = status_problems_get(NULL, overview);
-	status_problems_print(out, problems, false);
+	status_problems_print(out, json_object_get(overview, "problems"), false);
 	return err_pass(r);
 }
 

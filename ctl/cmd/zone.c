@@ -203,11 +203,9 @@ static void retransfer_at(struct retransfer_run *run, const char *gtm)
 		return;
 	}
 	const char *name = gtm ?: ctl->api.at ?: api_address(&ctl->api);
-	if (answer.r == 0 || strstr(answer.error, "no such route")) {
+	if (answer.r == 0 || (answer.status == 404 && command_reaches(ctl, gtm, "meridian-edge"))) {
 		snprintf(answer.error, sizeof(answer.error),
-			 "%s cannot force a transfer: it is not a GTM, or needs an upgrade from "
-			 "0.3.0 or older",
-			 name);
+			 "%s cannot force a transfer: it is not a GTM", name);
 	} else if (answer.status == 404 || answer.status == 409) {
 		memcpy(run->skipped, answer.error, sizeof(run->skipped));
 		return;

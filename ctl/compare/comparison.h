@@ -25,7 +25,7 @@ struct comparison {
 	 *   extra: why only the GTM should have it (enum difference_kind). */
 	json_t *names;
 	json_t *findings;   /* a list */
-	json_t *delegation; /* the report of /zones/check; NULL: the GTM is too old */
+	json_t *delegation; /* the report of /zones/check */
 	size_t n_compared;
 	bool is_transferred, has_names_file, has_listed_names, echoes_ecs, old_signs;
 	_Atomic unsigned n_unanswered;

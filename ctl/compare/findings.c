@@ -204,7 +204,7 @@ static void findings_add_delegation(const struct comparison *run, json_t *root)
 	struct ctl *ctl = run->ctl;
 	bool is_blind = run->old_signs && !json_is_array(json_object_get(run->delegation, "ds"));
 
-	json_object_set(root, "delegation", run->delegation ?: json_null());
+	json_object_set(root, "delegation", run->delegation);
 	JSON_EACH (finding, json_object_get(run->delegation, "findings")) {
 		if (flag_at(finding, "outlasts_cut_over"))
 			findings_add_trust(run, json_object_get(root, "differences"), "trust",
@@ -212,17 +212,11 @@ static void findings_add_delegation(const struct comparison *run, json_t *root)
 	}
 	if (is_blind)
 		findings_add_trust(run, json_object_get(root, "errors"), "error", unknown);
-	if (!run->delegation)
-		findings_add_unique(json_object_get(root, "unchecked"),
-				    "the delegation, because the GTM is older than 0.4.0");
 	if (ctl->as_json)
 		return;
-	if (run->delegation) {
-		buf_add_str(&ctl->out,
-			    "Delegation (only a broken chain of trust is a difference)\n");
-		zone_check_print(&ctl->out, run->delegation);
-		buf_add_byte(&ctl->out, '\n');
-	}
+	buf_add_str(&ctl->out, "Delegation (only a broken chain of trust is a difference)\n");
+	zone_check_print(&ctl->out, run->delegation);
+	buf_add_byte(&ctl->out, '\n');
 	if (is_blind)
 		buf_printf(&ctl->out, "Error: %s; check the GTM's dns.resolvers\n", unknown);
 }

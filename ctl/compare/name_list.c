@@ -68,13 +68,11 @@ static int name_list_fetch_page(struct comparison *run, const char *from, json_t
 	const struct api_request request = { .path = buf_text(&path) ?: "/", .at = "@gtm" };
 	run->ctl->send(&run->ctl->api, &request, &response);
 	*ret_page = response.json;
-	if (response.r < 0 && (response.status != 404 || strstr(response.error, "has no zone") ||
-			       is_standalone_error(&response)))
-		return command_failure(run->ctl, &request, &response);
+	if (response.r < 0)
+		return command_gtm_failure(run->ctl, &request, &response);
 	if (!json_object_size(json_object_get(response.json, "names")))
 		return command_fail(run->ctl, COMMAND_FAILED,
-				    "%s: zone compare needs a GTM of release 0.3.0 or later; "
-				    "upgrade it, or choose one with --admin or --at",
+				    "%s: the response lists no names; check that this is a GTM",
 				    api_address(&run->ctl->api));
 	return COMMAND_OK;
 }

@@ -28,11 +28,8 @@ int zone_check_fetch(struct ctl *ctl, const char *zone, json_t **ret_report)
 		const struct api_request request = { .path = buf_text(&path) ?: "/", .at = "@gtm" };
 		ctl->send(&ctl->api, &request, &response);
 		CLEANUP(json_drop) json_t *root = response.json;
-		if (response.status == 404 && !strstr(response.error, "has no zone") &&
-		    !is_standalone_error(&response))
-			return COMMAND_OK;
 		if (response.r != 0)
-			return command_failure(ctl, &request, &response);
+			return command_gtm_failure(ctl, &request, &response);
 		if (!flag_at(root, "pending")) {
 			*ret_report = TAKE(root);
 			return COMMAND_OK;
@@ -115,10 +112,6 @@ int zone_check_run(struct ctl *ctl, int argc, char **argv)
 	int status = zone_check_fetch(ctl, argv[2], &report);
 	if (status != COMMAND_OK)
 		return status;
-	if (!report)
-		return command_fail(ctl, COMMAND_FAILED,
-				    "the check needs a GTM of release 0.4.0 or later; choose one "
-				    "with --at");
 	if (ctl->as_json) {
 		command_print_json(ctl, report);
 	} else {

@@ -8,6 +8,6 @@
 #include "ctl/lib/command.h"
 
 int zone_check_run(struct ctl *ctl, int argc, char **argv);
-/* Waits for a new report, which the caller owns. It is NULL if the GTM is too old to check. */
+/* Waits for a new report, which the caller owns. */
 int zone_check_fetch(struct ctl *ctl, const char *zone, json_t **ret_report);
 void zone_check_print(struct buf *out, const json_t *report); /* without the result */

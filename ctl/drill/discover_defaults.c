@@ -344,24 +344,14 @@ static int fill_defaults(struct defaults *ctx)
 	if (drill->fault.kind == DRILL_ORIGINS && drill_has_auto(drill) &&
 	    !json_object_get(ctx->settings, "edge"))
 		return command_fail(ctx->ctl, COMMAND_FAILED,
-				    "no edge has reported its health check settings; upgrade the "
-				    "edges, or replace `auto` with numbers");
+				    "no edge has reported its health check settings; start an "
+				    "edge, or replace `auto` with numbers");
 	if (!drill->clients.url)
 		status = fill_url(ctx);
 	if (status != COMMAND_OK || drill->n_observers)
 		return status;
 	fill_observers(ctx);
 	return drill->clients.n_resolvers ? COMMAND_OK : fill_resolvers(ctx);
-}
-
-static int fail_without_settings(const struct defaults *ctx, const struct api_response *answer)
-{
-	static const char too_old[] = "it is too old to report them; upgrade it, or state the "
-				      "target, clients, observers and objectives in the file";
-
-	return command_fail(ctx->ctl, COMMAND_FAILED,
-			    "cannot read the cluster's settings from %s: %s", ctx->gtm,
-			    answer->status == 404 ? too_old : error_text_of(answer));
 }
 
 int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings)
@@ -376,9 +366,12 @@ int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t
 				   : get_drill_settings(ctl, NULL, "name",
 							drill->clients.steered_name, &answer);
 	struct defaults ctx = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
-	int status =
-		!settings && needs_settings ? fail_without_settings(&ctx, &answer) : COMMAND_OK;
+	int status = COMMAND_OK;
 
+	if (!settings && needs_settings)
+		status = command_fail(ctl, COMMAND_FAILED,
+				      "cannot read the cluster's settings from %s: %s", ctx.gtm,
+				      error_text_of(&answer));
 	json_decref(answer.json);
 	if (status != COMMAND_OK)
 		return status;

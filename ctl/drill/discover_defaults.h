@@ -16,6 +16,6 @@ struct discovery {
 };
 
 /* The caller owns *ret_settings: the GTM's /drill/settings, with one edge's as "edge". It is NULL
- * if the GTM lacks that route and the drill needs none. Returns enum command_exit; prints errors.
+ * if that request fails and the drill needs none. Returns enum command_exit; prints errors.
  */
 int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t **ret_settings);

@@ -148,15 +148,9 @@ static json_t *why_no_keep_alive(struct ctl *ctl, const struct precheck *prechec
 	json_t *status = command_try_get(ctl, (struct api_request){ .path = "/status" });
 
 	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
-		const char *name = string_at(member, "name"),
-			   *version = string_at(member, "version");
-
-		if (!has_live_state(member))
-			continue;
-		if (version[0] == '0' && strverscmp(version, "0.4") < 0)
-			return json_sprintf("%s runs a release before 0.4.0", name);
-		if (shares_target_address(precheck, member))
-			return json_sprintf("%s shares its address with a target", name);
+		if (has_live_state(member) && shares_target_address(precheck, member))
+			return json_sprintf("%s shares its address with a target",
+					    string_at(member, "name"));
 	}
 	return NULL;
 }

@@ -307,9 +307,40 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 
 /* ---- requests ---- */
 
-static bool needs_whole_view(const struct api_response *answer)
+/* The connected member's /status, whatever --at selects. NULL: an unreported failure. */
+static json_t *connected_status(struct ctl *ctl)
 {
-	return answer->status == 409 && strstr(answer->error, "knows only its own region");
+	const char *at = TAKE(ctl->api.at);
+	json_t *status = api_may_read(&ctl->api)
+				 ? command_try_get(ctl, (struct api_request){ .path = "/status" })
+				 : NULL;
+
+	ctl->api.at = at;
+	return status;
+}
+
+bool command_is_standalone(struct ctl *ctl)
+{
+	CLEANUP(json_drop) json_t *status = connected_status(ctl);
+
+	return json_object_get(status, "program") && !json_object_get(status, "view");
+}
+
+bool command_is_regional(struct ctl *ctl)
+{
+	CLEANUP(json_drop) json_t *status = connected_status(ctl);
+
+	return flag_at(json_object_get(status, "view"), "regional");
+}
+
+bool command_reaches(struct ctl *ctl, const char *at, const char *program)
+{
+	if (!api_may_read(&ctl->api))
+		return false;
+	CLEANUP(json_drop)
+	json_t *status = command_try_get(ctl, (struct api_request){ .path = "/status", .at = at });
+
+	return has_text(status, "program", program);
 }
 
 int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_json)
@@ -320,13 +351,6 @@ int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_js
 		return command_fail(ctl, COMMAND_USAGE,
 				    "the arguments are too long for one request");
 	ctl->send(&ctl->api, req, &answer);
-	if (ctl->api.signer && !ctl->api.at && !req->at && needs_whole_view(&answer)) {
-		struct api_request again = *req;
-
-		again.at = "@gtm";
-		json_decref(answer.json);
-		ctl->send(&ctl->api, &again, &answer);
-	}
 	if (answer.r == 0) {
 		if (span_eq(span_str(req->at), SPAN_LIT("@gtm")) &&
 		    json_is_true(json_object_get(answer.json, "unsaved")))
@@ -389,24 +413,33 @@ int command_get_members(struct ctl *ctl, json_t **ret_status)
 	return COMMAND_OK;
 }
 
-bool is_standalone_error(const struct api_response *answer)
+void command_warn_standalone(struct ctl *ctl)
 {
-	return answer->r < 0 && strstr(answer->error, "this member is in no cluster");
+	command_warn(ctl,
+		     "%s: this command needs a cluster, but the member is standalone (it has no "
+		     "`cluster` section)",
+		     api_address(&ctl->api));
 }
 
 int command_failure(struct ctl *ctl, const struct api_request *req,
 		    const struct api_response *answer)
 {
-	if (is_standalone_error(answer))
-		command_warn(ctl,
-			     "%s: this command needs a cluster, but the member is standalone (it "
-			     "has no `cluster` section)",
-			     api_address(&ctl->api));
+	if (answer->status == 502 && command_is_standalone(ctl))
+		command_warn_standalone(ctl);
 	else if (!suggest_names(ctl, req, answer))
 		command_warn(ctl, "%s", answer->error);
 	return answer->r == -EHOSTUNREACH ? COMMAND_UNREACHABLE
 	       : answer->r == -EACCES     ? COMMAND_FORBIDDEN
 					  : COMMAND_FAILED;
+}
+
+int command_gtm_failure(struct ctl *ctl, const struct api_request *req,
+			const struct api_response *answer)
+{
+	if (answer->status == 404 && command_reaches(ctl, req->at, "meridian-edge"))
+		return command_fail(ctl, COMMAND_FAILED,
+				    "this command needs a GTM; choose one with --at");
+	return command_failure(ctl, req, answer);
 }
 
 int command_do(struct ctl *ctl, const struct api_request *req, const char *fmt, ...)

@@ -91,7 +91,7 @@ const struct operator_key *command_operator_key(struct ctl *ctl);
 const char *command_role(const struct ctl *ctl, const char *role);
 /* Sends all later requests that name no member to this one, as --at does. The name is copied. */
 void command_pin(struct ctl *ctl, const char *member);
-/* Returns `member`. Every release lets any member read /events, and this query matches no event. */
+/* Returns `member`. Any member and any scope may read it, and the query matches no event. */
 #define COMMAND_NAME_PATH "/events?after=9223372036854775807"
 /* Finds the member that serves requests for `at`, which may be NULL. False: none answered. */
 bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MAX]);
@@ -100,11 +100,18 @@ bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MA
 int command_get_members(struct ctl *ctl, json_t **ret_status);
 /* For optional details: a GET with a short default timeout. NULL: an unreported failure. */
 json_t *command_try_get(struct ctl *ctl, struct api_request req);
-/* Whether the request failed because it needs a cluster and the member is standalone. */
-bool is_standalone_error(const struct api_response *answer);
+/* Each of these three reads /status, and is false if that fails. The first two describe the
+ * connected member: it has no cluster, or it is an edge that knows only its own region. */
+bool command_is_standalone(struct ctl *ctl);
+bool command_is_regional(struct ctl *ctl);
+bool command_reaches(struct ctl *ctl, const char *at, const char *program); /* "meridian-gtm" */
+void command_warn_standalone(struct ctl *ctl);
 /* Prints the error of a failed request, and returns its enum command_exit. */
 int command_failure(struct ctl *ctl, const struct api_request *req,
 		    const struct api_response *answer);
+/* The same for a route that only GTMs have. */
+int command_gtm_failure(struct ctl *ctl, const struct api_request *req,
+			const struct api_response *answer);
 /* Sends a request. On success, prints this line, or the response with --json. */
 __attribute__((format(printf, 3, 4))) int command_do(struct ctl *ctl, const struct api_request *req,
 						     const char *fmt, ...);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * did_you_mean: names are looked up only after a request has failed, so a correct command costs no
- * extra request. The lookups use routes that every released daemon has.
+ * extra request.
  */
 #include "ctl/lib/did_you_mean.h"
 

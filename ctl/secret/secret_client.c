@@ -75,14 +75,14 @@ int secret_client_deliver(struct ctl *ctl, const json_t *members, const struct s
 	}
 	if (n_holders)
 		return COMMAND_OK;
-	if (answer.r < 0 && answer.status != 404)
+	if (answer.r < 0)
 		return command_failure(ctl, &req, &answer);
 	command_warn(
 		ctl,
-		"no live member with the role %s%s%s can hold the secret %s; %s, and repeat this "
-		"command",
+		"no live member with the role %s%s%s can hold the secret %s; join or start one, "
+		"and repeat this command",
 		secret_ref_roles_text(ref->roles), ref->regions[0] ? " in " : "", ref->regions,
-		ref->name, req.at ? "upgrade them to release 0.3.0" : "join or start one");
+		ref->name);
 	return COMMAND_UNREACHABLE;
 }
 

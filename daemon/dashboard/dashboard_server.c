@@ -49,7 +49,6 @@ struct dashboard {
 	mono_t ended_at, next_round_at;
 	struct peer_problems *peers;
 	bool awaits_peers;
-	json_t *old_overview; /* meanwhile, from a GTM before 0.3.0; may be NULL */
 	struct problem_gauges *gauges;
 };
 
@@ -145,14 +144,6 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 		loop_timer_stop(&dashboard->timer);
 }
 
-/* A GTM's list takes precedence, but one before 0.4.0 has none. */
-static void add_primaries(const struct dashboard *dashboard, json_t *overview)
-{
-	if (!json_object_get(overview, "primaries"))
-		json_object_set_new(overview, "primaries",
-				    overview_primaries(*dashboard->setup.view));
-}
-
 static void list_own_problems(const struct dashboard *dashboard, struct problem_list *list)
 {
 	problem_list_init(list);
@@ -174,11 +165,7 @@ static void add_problems(struct dashboard *dashboard, json_t *overview, size_t n
 	problem_list_about(&list, NULL);
 	if (view && !json_object_get(overview, "steered_by"))
 		problem_add(&list, PROBLEM_WARNING, "incomplete", NO_GTM_TEXT);
-	else if (view && view->is_regional)
-		problem_add(&list, PROBLEM_INFO, "incomplete",
-			    "The problems of other regions' members are unknown: the GTM runs a "
-			    "release before 0.3.0");
-	add_primaries(dashboard, overview);
+	json_object_set_new(overview, "primaries", overview_primaries(view));
 	cluster_problems_add_overview(&list, overview, n_warnings);
 	json_object_set_new(overview, "problems", problem_list_to_json(&list));
 }
@@ -187,7 +174,7 @@ static json_t *local_overview(struct dashboard *dashboard)
 {
 	const struct dashboard_setup *setup = &dashboard->setup;
 	CLEANUP(json_drop) json_t *decided = setup->decide ? setup->decide(setup->arg) : NULL;
-	/* The other warnings are for older readers, and repeat what the view shows. */
+	/* Only the GTM's own warnings become problems. The others repeat what the view shows. */
 	size_t n_warnings = json_array_size(json_object_get(decided, "warnings"));
 	json_t *overview = overview_new(*setup->view, decided);
 
@@ -208,11 +195,7 @@ static void round_end_locally(void *arg)
 	if (!dashboard->awaits_peers)
 		return;
 	dashboard->awaits_peers = false;
-	CLEANUP(json_drop) json_t *overview = TAKE(dashboard->old_overview);
-	if (overview)
-		add_problems(dashboard, overview, SIZE_MAX);
-	else
-		overview = local_overview(dashboard);
+	CLEANUP(json_drop) json_t *overview = local_overview(dashboard);
 	round_end(dashboard, overview, began_us);
 }
 
@@ -237,17 +220,14 @@ static void on_gtm_overview(const struct rpc_response *answer, void *arg)
 	json_t *overview = json_from(answer->body, MAX_BYTES, error, sizeof(error));
 
 	dashboard->call = NULL;
-	if (answer->status != 200 || !json_object_get(overview, "steered_by"))
-		json_decref(TAKE(overview));
-	if (!json_is_array(json_object_get(overview, "problems"))) {
-		dashboard->old_overview = TAKE(overview);
+	if (answer->status != 200 || !json_object_get(overview, "steered_by") ||
+	    !json_is_array(json_object_get(overview, "problems"))) {
 		round_await_peers(dashboard);
 		return;
 	}
 	/* The GTM learns of this edge's problems seconds later, or not at all. */
 	CLEANUP(problem_list_fini) struct problem_list own;
 	list_own_problems(dashboard, &own);
-	add_primaries(dashboard, overview);
 	problem_list_merge_into(&own, json_object_get(overview, "problems"));
 	round_end(dashboard, overview, began_us);
 }
@@ -412,7 +392,6 @@ void dashboard_free(struct dashboard *dashboard)
 	rpc_call_cancel(dashboard->call);
 	peer_problems_free(dashboard->peers);
 	problem_gauges_free(dashboard->gauges);
-	json_decref(dashboard->old_overview);
 	loop_timer_stop(&dashboard->timer);
 	admin_sse_disconnect(&dashboard->stream);
 	OBJ_FREE(dashboard);

@@ -80,21 +80,21 @@ bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret
 	json_int_t age_ms, took_us, client;
 	const char *name, *ip, *error;
 	enum request_outcome outcome = 0;
+	int is_keep_alive;
 
-	if (json_unpack(json, "[I, I, I, s, s, s]", &age_ms, &took_us, &client, &name, &ip,
-			&error) < 0)
+	if (json_unpack(json, "[I, I, I, s, s, s, b]", &age_ms, &took_us, &client, &name, &ip,
+			&error, &is_keep_alive) < 0)
 		return false;
 	while (outcome < N_OUTCOMES && strcmp(name, outcome_names[outcome].name) != 0)
 		outcome++;
 	if (outcome == N_OUTCOMES || age_ms < 0 || age_ms > INT32_MAX || took_us < 0 ||
 	    took_us > UINT32_MAX || client < 0 || client >= SCRIPT_MAX_CLIENTS)
 		return false;
-	*ret_req =
-		(struct synthetic_request){ .at = mono_add_ms(now, -age_ms),
-					    .took_us = (uint32_t)took_us,
-					    .client = (uint8_t)client,
-					    .is_keep_alive = json_is_true(json_array_get(json, 6)),
-					    .outcome = outcome };
+	*ret_req = (struct synthetic_request){ .at = mono_add_ms(now, -age_ms),
+					       .took_us = (uint32_t)took_us,
+					       .client = (uint8_t)client,
+					       .is_keep_alive = is_keep_alive,
+					       .outcome = outcome };
 	snprintf(ret_req->ip, sizeof(ret_req->ip), "%s", ip);
 	synthetic_set_error(ret_req, error);
 	return true;

@@ -36,8 +36,8 @@ struct synthetic_request {
 	char error[128];      /* printable; "" if the outcome suffices */
 };
 
-/* The JSON form is [age_ms, took_us, client, outcome, ip, error, is_keep_alive]; older members omit
- * the last. The time is sent as an age, so that clocks need not agree. */
+/* The JSON form is [age_ms, took_us, client, outcome, ip, error, is_keep_alive]. The time is sent
+ * as an age, so that clocks need not agree. */
 json_t *synthetic_to_json(const struct synthetic_request *req, mono_t now);
 bool synthetic_from_json(json_t *json, mono_t now,
 			 struct synthetic_request *ret_req); /* false: malformed */

@@ -127,7 +127,7 @@ bool vantage_is_selected(struct vantage *vantage, const char *service, const cha
 
 /* A region's addresses are hashed into shards, and vantage points are
  * chosen per shard, so the cost does not grow with the number of edges. Only members that publish a
- * RECORD_REACH are chosen, which excludes release 0.1.0. IPv6 targets need a member with IPv6.
+ * RECORD_REACH are chosen. IPv6 targets need a member with IPv6.
  */
 
 enum { N_SHARDS = 32, N_FAMILIES = 2, MAX_REQUESTS = 8 };

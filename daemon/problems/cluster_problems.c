@@ -200,15 +200,9 @@ void cluster_problems_add_overview(struct problem_list *list, const json_t *over
 		report_endpoint_drain(list, drain);
 	JSON_EACH (primary, json_object_get(overview, "primaries"))
 		report_drained_primary(list, overview, primary);
-	for (size_t i = 0; i < MIN(n_warnings, json_array_size(warnings)); i++) {
-		const char *text = json_string_value(json_array_get(warnings, i));
-
-		/* No cluster is a valid setup. A 0.2.0 GTM's reload warnings repeat the view. */
-		if (text && !strstr(text, "is in no cluster") &&
-		    !strstr(text, "its previous configuration") &&
-		    !strstr(text, "needs a restart or a binary upgrade"))
-			problem_add(list, PROBLEM_WARNING, "steering", "%s", text);
-	}
+	for (size_t i = 0; i < n_warnings; i++)
+		problem_add(list, PROBLEM_WARNING, "steering", "%s",
+			    json_string_value(json_array_get(warnings, i)) ?: "");
 	report_drift(list, overview);
 }
 
@@ -225,7 +219,7 @@ static const char *member_fault(const struct view_member *member)
 	return member->is_cached ? "is unconfirmed: it is known only from saved state" : NULL;
 }
 
-void cluster_problems_add_member(struct problem_list *list, const struct view_member *member)
+static void cluster_problems_add_member(struct problem_list *list, const struct view_member *member)
 {
 	const char *role = member->roles & ROLE_EDGE ? "Edge" : "GTM",
 		   *fault = member_fault(member);
@@ -269,17 +263,4 @@ void cluster_problems_add_view(struct problem_list *list, const struct view *vie
 	if (view->is_incomplete)
 		problem_add(list, PROBLEM_WARNING, "incomplete",
 			    "A large region has not reported all its edges yet");
-}
-
-void cluster_problems_add_reload(struct problem_list *list, bool has_failed, bool needs_restart)
-{
-	if (has_failed)
-		problem_add(list, PROBLEM_WARNING, "reload",
-			    "The last reload of {member} failed, so it uses its previous "
-			    "configuration: see meridianctl events{at}");
-	if (needs_restart)
-		problem_add(list, PROBLEM_INFO, "restart_needed",
-			    "{member} needs a restart or a binary upgrade to apply a changed key: "
-			    "see meridianctl events{at}, and run meridianctl restart, or systemctl "
-			    "reload on its host");
 }

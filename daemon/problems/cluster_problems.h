@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * cluster_problems: the problems that an overview or a view shows: regions, overrides, drills,
- * drift and members. The daemons use it, and so does meridianctl for a daemon of an older release.
- * Pure.
+ * drift and members. Pure.
  */
 #pragma once
 
@@ -20,6 +19,3 @@ bool primary_is_claimed_by(const json_t *primary, const char *region);
 void cluster_problems_add_overview(struct problem_list *list, const json_t *overview,
 				   size_t n_warnings);
 void cluster_problems_add_view(struct problem_list *list, const struct view *view);
-/* These two leave the member as the list's subject, or expect it there. */
-void cluster_problems_add_member(struct problem_list *list, const struct view_member *member);
-void cluster_problems_add_reload(struct problem_list *list, bool has_failed, bool needs_restart);

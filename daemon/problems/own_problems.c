@@ -18,9 +18,9 @@
 #include "core/metrics/process_metrics.h"
 #include "core/tls/skipped_certs.h"
 #include "daemon/feature/feature_hooks.h"
-#include "daemon/problems/cluster_problems.h"
 #include "daemon/problems/expiry.h"
 #include "daemon/problems/metric_rules.h"
+#include "daemon/problems/problem_list.h"
 
 enum {
 	PERIOD_MS = 2000,
@@ -55,9 +55,16 @@ static void own_problems_report_config(const struct feature_env *env, struct pro
 	const struct conf *conf = reload_running_conf(env->reload);
 	CLEANUP(json_drop) json_t *entries = skipped_certs_append(conf_tolerate_list(conf));
 
+	if (reload_has_failed(env->reload))
+		problem_add(list, PROBLEM_WARNING, "reload",
+			    "The last reload of {member} failed, so it uses its previous "
+			    "configuration: see meridianctl events{at}");
 	/* Drift detection reports the restart of a member that rollouts manage. */
-	cluster_problems_add_reload(list, reload_has_failed(env->reload),
-				    reload_n_restart_keys(env->reload) && !conf_is_managed(conf));
+	if (reload_n_restart_keys(env->reload) && !conf_is_managed(conf))
+		problem_add(list, PROBLEM_INFO, "restart_needed",
+			    "{member} needs a restart or a binary upgrade to apply a changed key: "
+			    "see meridianctl events{at}, and run meridianctl restart, or systemctl "
+			    "reload on its host");
 	JSON_EACH (entry, entries)
 		problem_add(list, PROBLEM_WARNING, "invalid_entry",
 			    "{member} runs with an invalid entry: %s",

@@ -64,7 +64,7 @@ static void on_problem_counts_route(struct admin_request *request, void *arg)
 				   (json_int_t)(view ? view->n_members : 0) * PAUSE_PER_MEMBER_MS));
 }
 
-/* A GTM before 0.3.0 refuses the request, and a cluster may have no GTM. Neither is a loss. */
+/* A cluster may have no GTM, which is no loss. */
 static void on_problem_counts(const struct rpc_response *response, void *arg)
 {
 	struct problem_gauges *gauges = arg;

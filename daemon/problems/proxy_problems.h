@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * proxy_problems: the problems in an edge's JSON for its services, pools and ACME certificates. The
- * edge uses it, and so does meridianctl for an edge of an older release. Pure.
+ * proxy_problems: the problems in an edge's JSON for its services, pools and ACME certificates.
+ * Pure.
  */
 #pragma once
 

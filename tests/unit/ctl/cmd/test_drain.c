@@ -52,11 +52,16 @@ static void drains_of_regions_are_listed_and_their_end_is_confirmed(void **state
 		"{\"overrides\":[{\"kind\":\"drain\",\"region\":\"eu\",\"service\":\"web\"}]}";
 	EXPECT("undrain service web --region eu", COMMAND_OK,
 	       "cleared the drain or override of service web in region eu\nREGION");
-	fixture.answer = NULL;
-	fixture.error = "@gtm cannot be reached: this member is in no cluster";
+	fixture.answer = "{\"program\":\"meridian-edge\"}";
+	fixture.status = 502;
+	fixture.error = "@gtm cannot be reached";
 	fixture_expect_exactly("undrain region eu --admin e:1", COMMAND_FAILED,
 			       "meridianctl: e:1: this command needs a cluster, but the member is "
 			       "standalone (it has no `cluster` section)\n");
+	fixture.answer = "{\"program\":\"meridian-edge\",\"view\":{}}";
+	fixture_expect_exactly("undrain region eu", COMMAND_FAILED,
+			       "meridianctl: @gtm cannot be reached\n");
+	fixture.status = 0;
 }
 
 static void draining_the_last_healthy_region_warns(void **state)

@@ -34,12 +34,12 @@ static void an_answer_without_a_region_is_the_fallback_or_servfail(void **state)
 	EXPECT("explain a --client ::1", COMMAND_OK, "Answer:  SERVFAIL");
 }
 
-static void a_gtm_that_ignores_the_resolver_is_an_error(void **state)
+static void the_resolver_is_passed_on(void **state)
 {
 	(void)state;
 	fixture.answer = answer;
-	EXPECT("explain a --client 0.0.0.0/0 --resolver 192.0.2.53 --admin g:1", COMMAND_FAILED,
-	       "--resolver needs a GTM of release 0.2.0");
+	EXPECT("explain a --client 0.0.0.0/0 --resolver 192.0.2.53 --admin g:1", COMMAND_OK,
+	       "Answer:");
 	assert_string_equal(fixture.asked,
 			    "GET g:1 /explain?name=a&client=0.0.0.0%2F0&resolver=192.0.2.53");
 }
@@ -64,7 +64,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(steps_and_answer_are_shown),
 		cmocka_unit_test(an_answer_without_a_region_is_the_fallback_or_servfail),
-		cmocka_unit_test(a_gtm_that_ignores_the_resolver_is_an_error),
+		cmocka_unit_test(the_resolver_is_passed_on),
 		cmocka_unit_test(what_is_no_explanation_is_said),
 	};
 

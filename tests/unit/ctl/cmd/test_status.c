@@ -5,13 +5,14 @@
 #include "tests/unit/ctl/cmd/fixture.h"
 
 static const char answer[] =
-	"{\"program\":\"meridian-gtm\",\"version\":\"0.1.0\",\"node\":\"gtm-1\",\"region\":\"eu-"
+	"{\"program\":\"meridian-gtm\",\"version\":\"0.4.0\",\"node\":\"gtm-1\",\"region\":\"eu-"
 	"west\","
 	"\"regions\":{\"us-east\":{\"state\":\"drained\",\"edges\":2,\"edges_live\":1}},"
+	"\"problems\":[{\"text\":\"Edge us-2 is dead\"},{\"text\":\"Edge us-1 is draining\"}],"
 	"\"view\":{\"self\":\"02\",\"members\":["
 	"{\"id\":\"01\",\"name\":\"us-1\",\"region\":\"us-east\",\"roles\":[\"edge\"],\"state\":"
 	"\"alive\","
-	"\"gossip\":\"10.0.0.1:7946\",\"version\":\"0.1.0\",\"draining\":true,\"capacity_rps\":"
+	"\"gossip\":\"10.0.0.1:7946\",\"version\":\"0.4.0\",\"draining\":true,\"capacity_rps\":"
 	"1000,"
 	"\"load_rps\":371,\"open_connections\":12,\"services\":[{\"name\":\"web\",\"health\":"
 	"\"up\","
@@ -28,7 +29,7 @@ static void members_regions_and_services_are_shown(void **state)
 	fixture.answer = answer;
 	EXPECT("status --all --admin g:1", COMMAND_OK, "MEMBER", "gtm-1 *", "alive, draining",
 	       "37%", "us-east  drained       1/2", "web      us-east  us-1  up", "2/2", "offline",
-	       "Reported by gtm-1 (meridian-gtm 0.1.0)");
+	       "Reported by gtm-1 (meridian-gtm 0.4.0)");
 	assert_string_equal(fixture.asked, "GET g:1 /overview");
 }
 
@@ -41,16 +42,12 @@ static void problems_come_first_and_then_one_table(void **state)
 	assert_int_equal(fixture_run("status", &output), COMMAND_OK);
 	assert_string_equal(
 		output,
-		"ATTENTION: 4 problems\n"
-		"! Edge us-2 in region us-east is dead; if it will not return, remove it with "
-		"meridianctl forget\n"
-		"! This list is incomplete: a release before 0.3.0 does not report all problems; "
-		"upgrade the daemon\n"
-		"! Region us-east is drained: -\n"
-		"! Edge us-1 in region us-east is draining\n\n"
+		"ATTENTION: 2 problems\n"
+		"! Edge us-2 is dead\n"
+		"! Edge us-1 is draining\n\n"
 		"REGION   STATE    EDGES UP  EDGES DRAINING  REQ/S  CAPACITY  UTILIZATION\n"
 		"us-east  drained       1/2               0      0         -            -\n\n"
-		"Reported by gtm-1 (meridian-gtm 0.1.0). For details, add --all.\n");
+		"Reported by gtm-1 (meridian-gtm 0.4.0). For details, add --all.\n");
 	free(output);
 }
 
@@ -88,17 +85,17 @@ static void odd_answers_are_survived(void **state)
 	EXPECT("status", COMMAND_FAILED, "g:1: refused");
 }
 
-static void a_drain_is_named_once_and_unchecked_origins_are_a_note(void **state)
+static void a_region_returns_and_unchecked_origins_are_a_note(void **state)
 {
 	(void)state;
 	fixture.answer = "{\"view\":{},\"regions\":{\"eu\":{\"state\":\"degraded\",\"why\":"
 			 "\"limited by an operator "
 			 "override\"}},\"overrides\":[{\"kind\":\"clear\",\"region\":\"eu\","
 			 "\"keeps_pct\":90,\"will_keep_pct\":100}],\"pools\":[{\"origins\":[{"
-			 "\"health\":\"unknown\"},{\"health\":\"up\"}]}]}";
-	EXPECT("status", COMMAND_OK, "2 problems\n",
-	       "! Region eu is returning from a drain or override: it keeps 90%",
-	       "\neu      returning  ", "Note: 1 origin is not health-checked");
+			 "\"health\":\"unknown\"},{\"health\":\"unknown\",\"reason\":\"held\"},{"
+			 "\"health\":\"up\"}]}]}";
+	EXPECT("status", COMMAND_OK, "\neu      returning  ",
+	       "Note: 1 origin is not health-checked");
 }
 
 int main(void)
@@ -109,7 +106,7 @@ int main(void)
 		cmocka_unit_test(json_is_passed_on),
 		cmocka_unit_test(lines_fit_a_terminal),
 		cmocka_unit_test(odd_answers_are_survived),
-		cmocka_unit_test(a_drain_is_named_once_and_unchecked_origins_are_a_note),
+		cmocka_unit_test(a_region_returns_and_unchecked_origins_are_a_note),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

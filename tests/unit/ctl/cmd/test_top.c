@@ -10,9 +10,9 @@ static void figures_have_their_units_and_foreign_text_steers_no_terminal(void **
 	fixture.answer = "{\"regions\":{\"eu\":{\"hit_ratio\":0.875,\"peer_hit_ratio\":0.25,"
 			 "\"offload_ratio\":0.75,"
 			 "\"latency_us\":{\"p99\":12300}}},"
-			 "\"total\":{},\"warnings\":[\"\\u001b[2J\",7],\"overrides\":[null]}";
+			 "\"total\":{},\"problems\":[{\"text\":\"\\u001b[2J\"},7]}";
 	EXPECT("top --count 2 --every 100ms", COMMAND_OK, "87.5%", "25.0%", "75.0%", "12.3ms",
-	       "(all)", "! ?[2J\n", "clients\n\nREGION");
+	       "(all)", "! ?[2J\n", "! -\n\nREGION");
 }
 
 static void what_is_wrong_from_the_start_ends_it(void **state)
@@ -27,7 +27,9 @@ static void what_is_wrong_from_the_start_ends_it(void **state)
 static void a_standalone_edge_says_why_it_has_no_table(void **state)
 {
 	(void)state;
-	fixture.answer = "{\"regions\":{},\"warnings\":[\"This member is in no cluster.\"]}";
+	fixture.answer = "{\"regions\":{},\"standalone_edge\":true}";
+	EXPECT("top --count 1", COMMAND_OK, "top shows traffic only in a cluster");
+	fixture.answer = "{\"regions\":{},\"steered_by\":\"g\",\"gtms\":{}}";
 	EXPECT("top --count 1", COMMAND_OK, "top shows traffic only in a cluster");
 }
 

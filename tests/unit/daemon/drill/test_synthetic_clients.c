@@ -44,9 +44,6 @@ static void it_is_as_old_by_another_clock(void **state)
 	assert_int_equal(visit.outcome, OUTCOME_STALE);
 	assert_string_equal(visit.error, "a?b");
 	assert_true(visit.is_keep_alive);
-	json_array_remove(json, 6); /* as an older member sends it */
-	assert_true(synthetic_from_json(json, MONO_ZERO, &visit));
-	assert_false(visit.is_keep_alive);
 	json_array_set_new(json, 2, json_integer(SCRIPT_MAX_CLIENTS));
 	assert_false(synthetic_from_json(json, MONO_ZERO, &visit));
 }
