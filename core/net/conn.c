@@ -35,19 +35,19 @@ static void on_conn_socket_writable(void *arg);
 static void on_conn_task(void *arg);
 static void on_conn_timer(void *arg);
 
-static const char *conn_errno_reason(int e)
+static int conn_mark_broken(struct conn *conn, int e)
 {
-	switch (e) {
-	case ECONNRESET:
-	case EPIPE:
-		return "reset";
-	case ECONNREFUSED:
-		return "refused";
-	case ETIMEDOUT:
-		return "timed out";
-	default:
-		return strerrordesc_np(e);
+	conn->cause = CONN_CAUSE_OTHER;
+	if (e == ECONNRESET || e == EPIPE) {
+		conn->cause = CONN_CAUSE_RESET;
+		conn->reason = "reset";
+	} else if (e == ECONNREFUSED) {
+		conn->cause = CONN_CAUSE_REFUSED;
+		conn->reason = "refused";
+	} else {
+		conn->reason = e == ETIMEDOUT ? "timed out" : strerrordesc_np(e);
 	}
+	return CONN_BROKEN;
 }
 
 /* ---- creating and closing ---- */
@@ -355,6 +355,7 @@ static void conn_handshake(struct conn *conn)
 		return;
 	case CONN_EOF:
 	case CONN_BROKEN:
+		conn->cause = conn->tls->cause;
 		conn_fail_open(conn, conn->tls->reason);
 		return;
 	}
@@ -391,10 +392,12 @@ static void conn_on_connect_done(struct conn *conn)
 
 	if (getsockopt(conn->io.fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
 		e = errno;
-	if (e)
-		conn_fail_open(conn, conn_errno_reason(e));
-	else
+	if (e == 0) {
 		conn_on_established(conn);
+		return;
+	}
+	conn_mark_broken(conn, e);
+	conn_fail_open(conn, conn->reason);
 }
 
 /* ---- event loop callbacks ---- */
@@ -495,12 +498,6 @@ static void on_conn_timer(void *arg)
 }
 
 /* ---- reading and writing ---- */
-
-static int conn_mark_broken(struct conn *conn, int e)
-{
-	conn->reason = conn_errno_reason(e);
-	return CONN_BROKEN;
-}
 
 static int conn_read_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 {

@@ -25,6 +25,15 @@ enum conn_outcome {
 	CONN_BROKEN = 3,  /* reset, TLS error or truncation (see conn_reason()); close it */
 };
 
+/* Why a conn broke or failed to open, for decisions. conn_reason() has the text. */
+enum conn_cause {
+	CONN_CAUSE_OTHER,
+	CONN_CAUSE_RESET,
+	CONN_CAUSE_REFUSED,
+	CONN_CAUSE_NOT_TLS, /* the peer sent something other than a TLS record */
+	CONN_CAUSE_NO_ALPN, /* the peers share no application protocol */
+};
+
 /* Whether a conn can be evicted at the connection limit. Higher values are evicted first. */
 enum conn_evictability {
 	CONN_BUSY,    /* must stay */
@@ -133,6 +142,7 @@ struct span conn_alpn(const struct conn *conn); /* empty: none negotiated */
 /* The expiry of the peer's certificate in Unix seconds; 0 if there is none. */
 int64_t conn_peer_expiry_s(const struct conn *conn);
 const char *conn_reason(const struct conn *conn); /* of CONN_BROKEN and on_failed: "reset", … */
+enum conn_cause conn_failure_cause(const struct conn *conn);
 /* In on_failed: true if TCP connected, so that the TLS handshake is what failed. */
 bool conn_is_established(const struct conn *conn);
 /* Polls the socket. Returns CONN_EOF if the peer has sent a FIN, even behind unread data,

@@ -36,6 +36,7 @@ struct conn {
 	bool write_failed : 1;  /* without TLS: received data can still be read */
 	bool fin_requested : 1; /* send FIN once the backlog is flushed */
 	bool established : 1;
+	uint8_t cause;      /* enum conn_cause, if `reason` is set */
 	uint8_t remote_len; /* addr.len */
 	uint8_t n_remote_bytes, n_preamble_bytes;
 	struct conn_tls *tls; /* follows the conn in memory; NULL: no TLS */

@@ -156,6 +156,13 @@ const char *conn_reason(const struct conn *conn)
 	return conn->tls && conn->tls->ended == CONN_BROKEN ? conn->tls->reason : "";
 }
 
+enum conn_cause conn_failure_cause(const struct conn *conn)
+{
+	if (conn->reason)
+		return conn->cause;
+	return conn->tls && conn->tls->ended == CONN_BROKEN ? conn->tls->cause : CONN_CAUSE_OTHER;
+}
+
 size_t conn_unacked_bytes(const struct conn *conn)
 {
 	int n = 0;

@@ -214,6 +214,8 @@ static int conn_bio_recv(BIO *bio, char *at, int len)
 		BIO_set_retry_read(bio);
 		return -1;
 	}
+	if (n <= 0)
+		tls->cause = n < 0 && errno == ECONNRESET ? CONN_CAUSE_RESET : CONN_CAUSE_OTHER;
 	if (n < 0)
 		tls->reason = errno == ECONNRESET ? "reset" : strerrordesc_np(errno);
 	else if (n == 0)
@@ -346,6 +348,22 @@ static void conn_tls_note_alert(struct conn_tls *tls)
 		tls->alert = (uint8_t)alert;
 }
 
+static enum conn_cause ssl_error_cause(unsigned long e)
+{
+	if (ERR_GET_LIB(e) != ERR_LIB_SSL)
+		return CONN_CAUSE_OTHER;
+	switch (ERR_GET_REASON(e)) {
+	case SSL_R_WRONG_VERSION_NUMBER:
+	case SSL_R_PACKET_LENGTH_TOO_LONG:
+		return CONN_CAUSE_NOT_TLS;
+	case SSL_R_NO_APPLICATION_PROTOCOL:
+	case SSL_AD_REASON_OFFSET + SSL_AD_NO_APPLICATION_PROTOCOL:
+		return CONN_CAUSE_NO_ALPN;
+	default:
+		return CONN_CAUSE_OTHER;
+	}
+}
+
 /* Returns the outcome of a failed operation. */
 static int ssl_error_outcome(struct conn_tls *tls, int result)
 {
@@ -360,6 +378,8 @@ static int ssl_error_outcome(struct conn_tls *tls, int result)
 		conn_tls_note_alert(tls);
 		if (tls->reason)
 			ERR_clear_error(); /* the socket's error is clearer than "unexpected eof" */
+		else
+			tls->cause = ssl_error_cause(ERR_peek_error());
 		return conn_tls_fail(tls, tls_failure_text(tls->ssl));
 	}
 }

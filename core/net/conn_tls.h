@@ -20,6 +20,7 @@ struct conn_tls {
 	bool end_is_reported;
 	bool wants_input; /* OpenSSL needs more input than the socket had */
 	bool delayed;     /* the backlog is delayed on purpose, and goes out with the next write */
+	uint8_t cause;    /* enum conn_cause, if `reason` is set */
 	uint8_t alert;    /* the fatal one that the peer sent; 0: none */
 	uint32_t slow_start_bytes; /* written since the start or the last pause; capped */
 	const char *reason;        /* static text */

@@ -111,15 +111,15 @@ static void on_client_probe_readable(struct conn *conn, void *arg)
 
 static void on_client_probe_failed(struct conn *conn, void *arg)
 {
-	const char *reason = conn_reason(conn);
+	enum conn_cause cause = conn_failure_cause(conn);
 
-	if (strstr(reason, "no application protocol"))
+	if (cause == CONN_CAUSE_NO_ALPN)
 		client_probe_finish(arg, -EPROTO);
-	else if (conn_is_established(conn) || strcmp(reason, "reset") == 0)
+	else if (conn_is_established(conn) || cause == CONN_CAUSE_RESET)
 		client_probe_finish(arg, REACH_RESET);
 	else
-		client_probe_finish(arg, strcmp(reason, "refused") == 0 ? REACH_REFUSED
-									: REACH_NO_ROUTE);
+		client_probe_finish(arg,
+				    cause == CONN_CAUSE_REFUSED ? REACH_REFUSED : REACH_NO_ROUTE);
 }
 
 static int client_probe_connect(struct client_probe *probe, const struct addr *addr,

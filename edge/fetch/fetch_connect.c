@@ -179,9 +179,7 @@ static void try_log_connect_failure(const struct fetch_try *try, enum close_reas
 	const struct fetch *fetch = try->fetch;
 
 	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
-	/* OpenSSL's words for a response that is not a TLS record. */
-	if (span_eq(span_str(detail), SPAN_LIT("wrong version number")) ||
-	    span_eq(span_str(detail), SPAN_LIT("packet length too long")))
+	if (try->conn && conn_failure_cause(try->conn) == CONN_CAUSE_NOT_TLS)
 		LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
 			 kv_addr("origin", origin_addr(try->origin)),
 			 kv_str("reason", reason_name(reason)), kv_str("detail", detail),

@@ -89,11 +89,11 @@ static void end_dns_exchange(struct dns_exchange *exchange, const char *error)
 /* On its own, "refused" would read as the rcode. */
 static const char *dns_connection_error(const struct conn *conn)
 {
-	const char *reason = conn_reason(conn);
+	enum conn_cause cause = conn_failure_cause(conn);
 
-	if (strcmp(reason, "refused") == 0)
+	if (cause == CONN_CAUSE_REFUSED)
 		return "connection refused";
-	return strcmp(reason, "reset") == 0 ? "connection reset" : reason;
+	return cause == CONN_CAUSE_RESET ? "connection reset" : conn_reason(conn);
 }
 
 static void touch_dns_exchange(struct dns_exchange *exchange)
