@@ -247,7 +247,7 @@ static int directory_cert_add(const char *certificate_file, const char *key_file
 				 : cert_set_add_stamped(dir->set, certificate, key, stamp, text);
 
 	dir->has_failed |= r < 0;
-	if (r < 0 && !key_file && kind == CERT_FILE_CHAIN && strstr(text, "no private key in PEM"))
+	if (r == -EINVAL && !key_file && kind == CERT_FILE_CHAIN)
 		return err_pass(missing_key_report(dir, r, certificate));
 	return err_pass(cert_add_finish(dir->loader, dir->set, r, dir->place, certificate, text));
 }

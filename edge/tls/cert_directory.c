@@ -156,7 +156,7 @@ enum cert_file_kind cert_file_classify(const char *path)
 	ssize_t n;
 
 	if (fd < 0)
-		return CERT_FILE_CHAIN;
+		return CERT_FILE_DAMAGED;
 	for (off_t at = 0; (n = pread(fd, piece, sizeof(piece), at)) > 0;
 	     at += SCAN_BYTES - SCAN_OVERLAP_BYTES) {
 		has_certificate |= piece_contains(piece, n, " CERTIFICATE-----");
@@ -166,5 +166,5 @@ enum cert_file_kind cert_file_classify(const char *path)
 	crypto_wipe(piece, sizeof(piece));
 	if (has_certificate)
 		return has_key ? CERT_FILE_WITH_KEY : CERT_FILE_CHAIN;
-	return !has_pem && has_cert_extension(path) ? CERT_FILE_CHAIN : CERT_FILE_OTHER;
+	return !has_pem && has_cert_extension(path) ? CERT_FILE_DAMAGED : CERT_FILE_OTHER;
 }

@@ -16,8 +16,9 @@ typedef int (*cert_directory_fn)(const char *certificate_file, const char *key_f
 int cert_directory_walk(const char *dir, cert_directory_fn fn, void *arg);
 
 enum cert_file_kind {
-	CERT_FILE_OTHER, /* such as a README, a key or DH parameters */
-	CERT_FILE_CHAIN, /* also a damaged or unreadable file, so that loading reports it */
+	CERT_FILE_OTHER,   /* such as a README, a key or DH parameters */
+	CERT_FILE_DAMAGED, /* or unreadable; loading reports why */
+	CERT_FILE_CHAIN,
 	CERT_FILE_WITH_KEY,
 };
 enum cert_file_kind cert_file_classify(const char *path);
