@@ -42,7 +42,7 @@ struct check_scheduler {
 	struct health_check *check; /* NULL between checks */
 	mono_t begun_at, passed_at;
 	int64_t checked_s, took_us;
-	bool passed;
+	bool passed, down_has_response;
 	char reason[CHECK_REASON_BYTES], down_reason[CHECK_REASON_BYTES];
 	int64_t certificate_until_s;
 	bool certificate_warned;
@@ -122,10 +122,12 @@ static void on_check_result(const struct check_result *result, void *arg)
 	snprintf(sched->reason, sizeof(sched->reason), "%s", result->reason);
 	warn_certificate_expiry(sched, result->certificate_until_s);
 	bool changed = health_update(&sched->health, result->passed, conf->rise, conf->fall);
-	if (sched->health.state != ORIGIN_DOWN)
+	if (sched->health.state != ORIGIN_DOWN) {
 		sched->down_reason[0] = '\0';
-	else if (!result->passed)
+	} else if (!result->passed) {
 		memcpy(sched->down_reason, sched->reason, sizeof(sched->reason));
+		sched->down_has_response = result->has_response;
+	}
 	schedule_check(sched, health_delay_ms(&sched->health, conf, sched->setup.rng));
 	if (sched->setup.on_checked)
 		sched->setup.on_checked(result->passed, sched->setup.arg);
@@ -193,6 +195,7 @@ int check_scheduler_start(const struct check_scheduler_setup *setup,
 	sched->setup = *setup;
 	sched->health = setup->health;
 	snprintf(sched->down_reason, sizeof(sched->down_reason), "%s", setup->down_reason ?: "");
+	sched->down_has_response = setup->down_has_response;
 	init_check_target(sched);
 	loop_timer_init(&sched->timer, setup->target.loop, on_check_timer, sched);
 	schedule_check(sched, (int64_t)rng_below(setup->rng, (uint64_t)(spread_ms + 1)));
@@ -221,6 +224,7 @@ struct check_report check_scheduler_report(const struct check_scheduler *sched)
 		.passed_at = sched->passed_at,
 		.reason = sched->reason,
 		.down_reason = sched->down_reason,
+		.down_has_response = sched->down_has_response,
 		.certificate_until_s = sched->certificate_until_s,
 	};
 }

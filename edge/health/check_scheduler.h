@@ -33,6 +33,7 @@ struct check_target {
 enum { CHECK_REASON_BYTES = 96 };
 struct check_result {
 	bool passed;
+	bool has_response;           /* of an HTTP or gRPC check */
 	const char *reason;          /* "" if it passed; valid during the callback */
 	int64_t certificate_until_s; /* expiry; 0: no certificate was seen */
 };
@@ -73,6 +74,7 @@ struct check_scheduler_setup {
 	struct rng *rng;         /* for jitter */
 	struct health health;    /* the initial state */
 	const char *down_reason; /* of that state; copied. May be NULL */
+	bool down_has_response;
 	/* The state has changed. Never called from inside check_scheduler_start(). */
 	void (*on_change)(void *arg);
 	/* A check has ended. May be NULL. */
@@ -96,6 +98,7 @@ struct check_report {
 	mono_t passed_at;            /* start of the last check that passed; zero: none */
 	const char *reason;          /* why the last check failed; otherwise "" */
 	const char *down_reason;     /* the last failure while it is down; otherwise "" */
+	bool down_has_response;      /* that failure was an unexpected response */
 	int64_t certificate_until_s; /* expiry; 0: no certificate was seen */
 };
 /* The strings are borrowed until the next turn. */

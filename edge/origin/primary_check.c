@@ -77,6 +77,7 @@ static int primary_check_start(struct primary_checks *checks, struct origin_watc
 	struct check_scheduler_setup setup = { .rng = &checks->rng,
 					       .health = before.health,
 					       .down_reason = before.down_reason,
+					       .down_has_response = before.down_has_response,
 					       .on_change = checks->on_change,
 					       .arg = checks->arg };
 
