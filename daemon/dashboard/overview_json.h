@@ -16,8 +16,9 @@ enum site_state {
 	CONDITION_DOWN,
 	N_CONDITIONS
 };
-/* {"state": …, "why": …}; `why` may be NULL. Owned by the caller. */
-json_t *condition_to_json(enum site_state condition, const char *why);
+/* {"state": …, "why": …}, with "overridden" if the reason is an operator's override or drain.
+ * `why` may be NULL. Owned by the caller. */
+json_t *condition_to_json(enum site_state condition, const char *why, bool is_override);
 
 /* Beyond this limit, services are omitted, starting with those that are up everywhere. */
 enum { OVERVIEW_MAX_SITES = 1024 };

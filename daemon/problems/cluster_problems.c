@@ -17,7 +17,7 @@ static const json_t *service_in_region(const json_t *service, const char *region
 /* The override has its own line, which says more. */
 static bool is_overridden(const json_t *site)
 {
-	return strstr(string_at(site, "why"), "an operator") != NULL;
+	return flag_at(site, "overridden");
 }
 
 /* False: some service differs from the others, so each needs its own line. */

@@ -18,24 +18,24 @@ enum { MAX_NAMES = 4 /* shown for each service */, MAX_ZONE_PROBLEMS = 10 };
 /* An empty object means that the GTM adds nothing to what the edges report. */
 static json_t *site_condition_json(const struct site_status *site)
 {
+	bool is_override = site->why_is_override;
 	char text[ERROR_TEXT_MAX];
 
 	if (site->is_out || (!site->is_up && finding_is_drain(site->finding)))
-		return condition_to_json(CONDITION_DRAINED, site->why);
+		return condition_to_json(CONDITION_DRAINED, site->why, is_override);
 	if (!site->is_up)
-		return condition_to_json(CONDITION_DOWN, site_why(site, text));
+		return condition_to_json(CONDITION_DOWN, site_why(site, text), is_override);
 	if (site->why_limited)
-		return condition_to_json(CONDITION_DEGRADED, site_why_limited(site, text));
+		return condition_to_json(CONDITION_DEGRADED, site_why_limited(site, text),
+					 site->limit_is_override);
 	if (error_status_is_unrelieved(&site->errors))
-		return condition_to_json(CONDITION_DEGRADED,
-					 error_status_text(&site->errors, text));
+		return condition_to_json(CONDITION_DEGRADED, error_status_text(&site->errors, text),
+					 false);
 	if (site->finding == FINDING_UP)
 		return json_object();
-	return condition_to_json(site->finding == FINDING_STATIC ||
-						 site->finding == FINDING_ENDPOINTS
-					 ? CONDITION_UP
-					 : CONDITION_DEGRADED,
-				 site->why);
+	if (site->finding == FINDING_STATIC || site->finding == FINDING_ENDPOINTS)
+		return condition_to_json(CONDITION_UP, site->why, is_override);
+	return condition_to_json(CONDITION_DEGRADED, site->why, is_override);
 }
 
 static bool has_excluded_edge(const struct edge_set *edges, const char *service)

@@ -9,6 +9,9 @@
 
 enum { MOST_PCT = 9999 };
 static const char requests_fail[] = "its error rate is too high";
+static const char taken_out[] = "taken out by an operator override or drain";
+static const char forced_up[] = "forced up by an operator override";
+static const char limited[] = "limited by an operator override or drain";
 
 static void free_decision(struct snapshot *snapshot)
 {
@@ -35,13 +38,13 @@ static const char *site_reason(const struct planner_site *site)
 	if (site->finding == FINDING_UNKNOWN)
 		return finding_text(site->finding);
 	if (!site->override.permille)
-		return "taken out by an operator override or drain";
+		return taken_out;
 	if (site->health.standby.role == SITE_HELD && site_is_healthy(site))
 		return "healthy, but passive until `meridianctl failback`";
 	if (site->health.standby.role == SITE_STANDBY && site_is_healthy(site))
 		return "a standby, which gets no clients until the active region fails";
 	if (site->override.is_forced_up)
-		return "forced up by an operator override";
+		return forced_up;
 	if (finding_works(site->finding) && !site->health.is_up)
 		return "healthy again, waiting for the failback delay";
 	return site->error_status.shed_permille == ALL_PERMILLE ? requests_fail
@@ -62,7 +65,7 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
 		return "spillover: it is or recently was near its capacity";
 	if (admits.rest == site->override.permille)
-		return "limited by an operator override or drain";
+		return limited;
 	return "slow start after failback";
 }
 
@@ -99,6 +102,8 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	status->finding = site->finding;
 	status->why = site_reason(site);
 	status->why_limited = limit_reason(site, status->admits);
+	status->why_is_override = status->why == taken_out || status->why == forced_up;
+	status->limit_is_override = status->why_limited == limited;
 	memcpy(&status->errors, &site->error_status, sizeof(status->errors));
 	status->is_error_limited =
 		status->why == requests_fail || status->why_limited == requests_fail;

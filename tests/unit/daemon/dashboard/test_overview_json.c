@@ -190,7 +190,7 @@ static void a_mass_outage_fits_in_one_message(void **state)
 			services, arena_printf(&list.arena, "%d", i),
 			json_pack("{s:{s:o}}", "regions", "eu",
 				  condition_to_json(CONDITION_DOWN,
-						    arena_printf(&list.arena, "%200d", i))));
+						    arena_printf(&list.arena, "%200d", i), false)));
 	}
 	problem_add(&list, PROBLEM_INFO, "drain", "last");
 	CLEANUP(json_drop)

@@ -63,6 +63,14 @@ static void a_region_has_one_line_unless_its_services_differ(void **state)
 	       0, "Region eu is down: x\nService api is down in region us: y\n");
 }
 
+static void an_overridden_region_has_no_line_of_its_own(void **state)
+{
+	(void)state;
+	expect("{'regions':{'eu':{'state':'drained','why':'x','overridden':true},"
+	       "'us':{'state':'down','why':'an operator'}}}",
+	       0, "Region us is down: an operator\n");
+}
+
 static void overrides_and_drills_are_listed(void **state)
 {
 	(void)state;
@@ -115,6 +123,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_the_first_warnings_are_problems),
 		cmocka_unit_test(a_region_has_one_line_unless_its_services_differ),
+		cmocka_unit_test(an_overridden_region_has_no_line_of_its_own),
 		cmocka_unit_test(overrides_and_drills_are_listed),
 		cmocka_unit_test(members_are_named_unless_they_have_left),
 	};
