@@ -1,72 +1,54 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * status_worst: members of any release supply only a problem's text, so its service and region are
- * read from that.
+ * status_worst: queries /top with the problem's scope and members.
  */
 #include "ctl/cmd/status_worst.h"
 
 #include "core/base/plain_text.h"
 #include "ctl/cmd/request_query.h"
+#include "daemon/problems/problem_list.h"
 
-enum { WORST_BUDGET_MS = 2000, WORST_TIMEOUT_MS = 4000, WORST_NAME_BYTES = 128 };
+enum { WORST_BUDGET_MS = 2000, WORST_TIMEOUT_MS = 4000 };
 
-/* The first row that matches applies. Clients have left a failed region, so its evidence is older.
- */
+/* A status in the problem's scope takes precedence. Clients have left a failed region, so its
+ * evidence is older. */
 /* clang-format off */
 static const struct worst_rule {
-	const char *kind, *text, *status, *sort, *since;
+	const char *kind, *status, *sort, *since;
+	bool needs_scope; /* without one, the problem is not about requests */
 } worst_rules[] = {
-	{ "errors",       "4xx",      "4xx",         "requests", "1m" },
-	{ "errors",       "",         "failed",      "requests", "1m" },
-	{ "slow",         "",         "failed,slow", "time",     "1m" },
-	{ "no_failover",  "Requests", "failed,slow", "time",     "1m" },
-	{ "service_down", "",         "failed,slow", "time",     "1m" },
-	{ "region",       "",         "failed,slow", "time",     "10m" },
-	{ "capacity",     "",         NULL,          "requests", "10s" },
-	{ "overload",     "",         NULL,          "time",     "10s" },
+	{ "errors",       "failed",      "requests", "1m",  false },
+	{ "slow",         "failed,slow", "time",     "1m",  false },
+	{ "no_failover",  "failed,slow", "time",     "1m",  true },
+	{ "service_down", "failed,slow", "time",     "1m",  false },
+	{ "region",       "failed,slow", "time",     "10m", false },
+	{ "capacity",     NULL,          "requests", "10s", false },
+	{ "overload",     NULL,          "time",     "10s", false },
 };
 /* clang-format on */
 
 static const struct worst_rule *worst_rule_of(const json_t *problem)
 {
-	for (size_t i = 0; !has_text(problem, "severity", "info") && i < ARRAY_LEN(worst_rules);
-	     i++) {
-		if (has_text(problem, "kind", worst_rules[i].kind) &&
-		    strstr(string_at(problem, "text"), worst_rules[i].text))
+	if (has_text(problem, "severity", "info"))
+		return NULL;
+	for (size_t i = 0; i < ARRAY_LEN(worst_rules); i++) {
+		if (has_text(problem, "kind", worst_rules[i].kind))
 			return &worst_rules[i];
 	}
 	return NULL;
-}
-
-/* Returns the word after `label`, if it is a key of `names`. */
-static const char *worst_name_after(const char *text, const char *label, const json_t *names,
-				    char name[WORST_NAME_BYTES])
-{
-	const char *at = strcasestr(text, label);
-
-	if (!at)
-		return NULL;
-	at += strlen(label);
-	snprintf(name, WORST_NAME_BYTES, "%.*s", (int)strcspn(at, " :,"), at);
-	return !names || json_object_get(names, name) ? name : NULL;
 }
 
 static void worst_add(struct ctl *ctl, json_t *problem, const json_t *overview, const char *by)
 {
 	const struct worst_rule *rule = worst_rule_of(problem);
 	const json_t *members = json_object_get(problem, "members");
-	char service[WORST_NAME_BYTES], region[WORST_NAME_BYTES], key[sizeof("worst_client")];
-	const char *text = string_at(problem, "text");
+	const struct problem_scope scope = problem_scope_read(json_object_get(problem, "scope"));
+	char key[sizeof("worst_client")];
 	CLEANUP(buf_fini) struct buf path, edges;
-	struct request_query query = {
-		.service = span_starts(span_str(text), SPAN_LIT("Region "))
-				   ? NULL
-				   : worst_name_after(text, "service ", NULL, service),
-		.region = worst_name_after(text, "region ", json_object_get(overview, "regions"),
-					   region),
-		.status = rule->status,
-		.since = rule->since,
-	};
+	struct request_query query = { .service = scope.service,
+				       .region = scope.region,
+				       .status = scope.status ?: rule->status,
+				       .since = rule->since };
 	struct api_response answer;
 
 	buf_init(&edges, COMMAND_MAX_PATH_BYTES);
@@ -106,7 +88,15 @@ void status_worst_add(struct ctl *ctl, json_t *problems, const json_t *overview)
 	mono_t until = mono_add_ms(mono_read(), WORST_BUDGET_MS);
 
 	JSON_EACH (problem, may_read_requests(&ctl->api) ? problems : NULL) {
-		if (!worst_rule_of(problem) || !mono_before(mono_read(), until))
+		const struct worst_rule *rule = worst_rule_of(problem);
+
+		if (!rule || !mono_before(mono_read(), until))
+			continue;
+		if (!json_object_get(problem, "scope"))
+			json_object_set_new(
+				problem, "scope",
+				problem_scope_of_0_4(rule->kind, string_at(problem, "text")));
+		if (rule->needs_scope && !json_object_get(problem, "scope"))
 			continue;
 		worst_add(ctl, problem, overview, "path");
 		if (json_object_get(problem, "worst_path"))

@@ -54,17 +54,22 @@ static void report_regions(struct problem_list *list, const json_t *overview)
 		bool one_line = is_uniform(services, name, region);
 
 		if ((one_line || has_text(region, "state", "down")) && !is_overridden(region))
-			problem_add(list, site_severity(region), "region", "Region %s is %s: %s",
-				    name, string_at(region, "state"), string_at(region, "why"));
+			problem_add_scoped(list, (struct problem_scope){ .region = name },
+					   site_severity(region), "region", "Region %s is %s: %s",
+					   name, string_at(region, "state"),
+					   string_at(region, "why"));
 		if (one_line)
 			continue;
 		json_object_foreach (services, key, service) {
 			const json_t *site = service_in_region(service, name);
 
 			if (site && !has_text(site, "state", "up") && !is_overridden(site))
-				problem_add(list, site_severity(site), "region",
-					    "Service %s is %s in region %s: %s", key,
-					    string_at(site, "state"), name, string_at(site, "why"));
+				problem_add_scoped(
+					list,
+					(struct problem_scope){ .service = key, .region = name },
+					site_severity(site), "region",
+					"Service %s is %s in region %s: %s", key,
+					string_at(site, "state"), name, string_at(site, "why"));
 		}
 	}
 }
@@ -79,9 +84,9 @@ static void report_fail_open(struct problem_list *list, const char *name, const 
 		if (has_text(site, "state", "down"))
 			severity = PROBLEM_CRITICAL;
 	}
-	problem_add(list, severity, "service_down",
-		    "No region is up for service %s: DNS answers as if all were up (fail open)",
-		    name);
+	problem_add_scoped(
+		list, (struct problem_scope){ .service = name }, severity, "service_down",
+		"No region is up for service %s: DNS answers as if all were up (fail open)", name);
 }
 
 /* ---- the rest of the overview ---- */

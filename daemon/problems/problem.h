@@ -30,6 +30,14 @@ __attribute__((format(printf, 4, 5))) void problem_add(struct problem_list *list
 						       enum problem_severity severity,
 						       const char *kind, const char *fmt, ...);
 
+/* What a problem concerns, for programs, in the terms of the filters of /top. Each may be NULL. */
+struct problem_scope {
+	const char *service, *region, *status;
+};
+__attribute__((format(printf, 5, 6))) void
+problem_add_scoped(struct problem_list *list, struct problem_scope scope,
+		   enum problem_severity severity, const char *kind, const char *fmt, ...);
+
 struct problem_source {
 	void (*fn)(struct problem_list *list, void *arg);
 	void *arg;

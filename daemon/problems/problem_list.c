@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "cluster/model/partition.h"
 #include "core/base/crypto.h"
 #include "core/base/cursor.h"
 #include "core/base/hash.h"
@@ -18,6 +19,7 @@
 #define LOST_TEXT "This list is incomplete: memory ran out, or it has too many kinds of problem"
 
 enum { SEVERITY_MASK = 3, DIGEST_BYTES = 6, MAX_LINE_BYTES = 32 << 10, MAX_PACKED_BYTES = 1 << 20 };
+enum { MAX_SCOPE_BYTES = 127 /* of each name */ };
 
 const char *const problem_severity_names[N_PROBLEM_SEVERITIES] = { "info", "warning", "critical" };
 
@@ -25,6 +27,7 @@ struct problem_line {
 	UT_hash_handle hh;
 	const struct problem_group *group;
 	const char *text;
+	struct problem_scope scope;
 	size_t position;
 	struct problem_members members;
 };
@@ -123,17 +126,22 @@ static bool problem_group_overflows(struct problem_list *list, struct problem_gr
 	return true;
 }
 
-void problem_add(struct problem_list *list, enum problem_severity severity, const char *kind,
-		 const char *fmt, ...)
+static const char *problem_scope_copy(struct problem_list *list, const char *name)
+{
+	if (!name || strlen(name) > MAX_SCOPE_BYTES)
+		return NULL;
+	return arena_copy_str(&list->arena, span_str(name));
+}
+
+__attribute__((format(printf, 5, 0))) static void
+problem_vadd(struct problem_list *list, struct problem_scope scope, enum problem_severity severity,
+	     const char *kind, const char *fmt, va_list args)
 {
 	struct problem_group *group = problem_group_get(list, severity, kind);
 	char text[PROBLEM_MAX_TEXT_BYTES];
-	va_list args;
 
 	list->n_added++;
-	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
 	struct problem_line *line = problem_line_find(list, text);
 	if (group && !line && problem_group_overflows(list, group))
 		return;
@@ -145,9 +153,73 @@ void problem_add(struct problem_list *list, enum problem_severity severity, cons
 	}
 	if (severity > line->group->severity)
 		line->group = group;
+	line->scope.service = line->scope.service ?: problem_scope_copy(list, scope.service);
+	line->scope.region = line->scope.region ?: problem_scope_copy(list, scope.region);
+	line->scope.status = line->scope.status ?: problem_scope_copy(list, scope.status);
 	for (size_t i = 0; i < problem_members_named(&list->subject); i++)
 		problem_members_add(&line->members, list->subject.names[i]);
 	line->members.n += list->subject.n - problem_members_named(&list->subject);
+}
+
+void problem_add(struct problem_list *list, enum problem_severity severity, const char *kind,
+		 const char *fmt, ...)
+{
+	va_list args;
+
+	va_start(args, fmt);
+	problem_vadd(list, (struct problem_scope){ NULL }, severity, kind, fmt, args);
+	va_end(args);
+}
+
+void problem_add_scoped(struct problem_list *list, struct problem_scope scope,
+			enum problem_severity severity, const char *kind, const char *fmt, ...)
+{
+	va_list args;
+
+	va_start(args, fmt);
+	problem_vadd(list, scope, severity, kind, fmt, args);
+	va_end(args);
+}
+
+/* ---- scopes ---- */
+
+/* NULL if it is empty. */
+static json_t *problem_scope_json(struct problem_scope scope)
+{
+	if (!scope.service && !scope.region && !scope.status)
+		return NULL;
+	return json_pack("{s:s*, s:s*, s:s*}", "service", scope.service, "region", scope.region,
+			 "status", scope.status);
+}
+
+struct problem_scope problem_scope_read(const json_t *scope)
+{
+	return (struct problem_scope){ json_string_value(json_object_get(scope, "service")),
+				       json_string_value(json_object_get(scope, "region")),
+				       json_string_value(json_object_get(scope, "status")) };
+}
+
+json_t *problem_scope_of_0_4(const char *kind, const char *text)
+{
+	char service[MAX_SCOPE_BYTES + 1] = "", region[MAX_SCOPE_BYTES + 1] = "", word[16] = "";
+	const char *status = NULL;
+
+	if (name_list_contains("errors,slow", span_str(kind))) {
+		if (sscanf(text, "Service %127[^:]: Origins answer %1[4]", service, word) == 2)
+			status = "4xx";
+	} else if (strcmp(kind, "no_failover") == 0) {
+		if (sscanf(text, "Service %127[^:]: Requests %15s", service, word) != 2)
+			return NULL;
+		status = "failed,slow";
+	} else if (name_list_contains("region,capacity,service_down,rescue_unreachable",
+				      span_str(kind))) {
+		(void)sscanf(text, "Region %127[^ ,]", region);
+		(void)sscanf(text, "Service %127s is %*s in region %127[^:]", service, region);
+		(void)sscanf(text, "No region is up for service %127[^:]", service);
+		(void)sscanf(text, "Rescue port %*s is unreachable in region %127[^,]", region);
+	}
+	return problem_scope_json((struct problem_scope){ service[0] ? service : NULL,
+							  region[0] ? region : NULL, status });
 }
 
 /* ---- output ---- */
@@ -225,19 +297,19 @@ static json_t *problem_line_json(const struct problem_list *list, const struct p
 		problem_members_print(&line->members, is_named, &text);
 	for (size_t i = 0; i < problem_members_named(&line->members); i++)
 		json_array_append_new(names, json_string(line->members.names[i]));
-	return json_pack("{s:o, s:s, s:s, s:o, s:o, s:I}", "id",
+	return json_pack("{s:o, s:s, s:s, s:o, s:o, s:I, s:o*}", "id",
 			 json_sprintf("%016" PRIx64, hash_fixed(span_str(line->text), 0)), "kind",
 			 line->group->kind, "severity",
 			 problem_severity_names[line->group->severity], "text",
 			 problem_text_json(buf_span(&text)), "members", names, "member_count",
-			 (json_int_t)line->members.n);
+			 (json_int_t)line->members.n, "scope", problem_scope_json(line->scope));
 }
 
 static json_t *problem_line_pack(const struct problem_list *list, const struct problem_line *line)
 {
 	(void)list;
-	return json_pack("[i, s, o]", line->group->severity, line->group->kind,
-			 problem_text_json(span_str(line->text)));
+	return json_pack("[i, s, o, o*]", line->group->severity, line->group->kind,
+			 problem_text_json(span_str(line->text)), problem_scope_json(line->scope));
 }
 
 static json_t *problem_list_map(struct problem_list *list,
@@ -345,11 +417,16 @@ void problem_list_unpack(struct problem_list *list, const json_t *packed)
 		const char *kind = json_string_value(json_array_get(row, 1)) ?: "";
 		const char *text = json_string_value(json_array_get(row, 2));
 
-		if (text && problem_kind_is_valid(kind))
-			problem_add(list, problem_row_severity(row), kind, "%s", text);
-		else
+		if (!text || !problem_kind_is_valid(kind)) {
 			problem_add(list, PROBLEM_WARNING, "incomplete",
 				    "{member} has sent an invalid list of problems");
+			continue;
+		}
+		CLEANUP(json_drop)
+		json_t *scope =
+			json_incref(json_array_get(row, 3)) ?: problem_scope_of_0_4(kind, text);
+		problem_add_scoped(list, problem_scope_read(scope), problem_row_severity(row), kind,
+				   "%s", text);
 	}
 }
 

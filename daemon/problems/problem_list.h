@@ -52,8 +52,14 @@ void problem_list_merge_into(struct problem_list *list, json_t *problems);
 /* Removes the later lines of each kind from such an array, and adds a line that says so. */
 void problem_list_shorten(json_t *problems, size_t max_of_kind);
 
-/* One member's lines as it sends them to others: [[severity, kind, text], …]. Owned by the caller.
- */
+/* Takes the "scope" of a finished line, which may be NULL. The names are borrowed from it. */
+struct problem_scope problem_scope_read(const json_t *scope);
+/* Release 0.4.0 sends no scope, so this reads it from the texts of that release. Owned by the
+ * caller; NULL: the line has none. */
+json_t *problem_scope_of_0_4(const char *kind, const char *text);
+
+/* One member's lines as it sends them to others: [[severity, kind, text, scope], …], where an empty
+ * scope is left out. Owned by the caller. */
 json_t *problem_list_pack(struct problem_list *list);
 void problem_list_unpack(struct problem_list *list, const json_t *packed); /* untrusted */
 /* Identifies packed lines in 48 bits, which include their worst severity. Never 0. */

@@ -45,11 +45,13 @@ void rescue_port_check_report(const struct target_snapshot *snap, struct problem
 			if (!standby_has_failed(state) ||
 			    paths[k].failed_s < RESCUE_UNREACHABLE_AFTER_S)
 				continue;
-			problem_add(list, PROBLEM_WARNING, "rescue_unreachable",
-				    "Rescue port %u is unreachable in region %s, at %s: %s; check "
-				    "the firewall, and that listener's address and advertise",
-				    addr_port(addr), region->name, addr_text(addr, text),
-				    failure_texts[state]);
+			problem_add_scoped(
+				list, (struct problem_scope){ .region = region->name },
+				PROBLEM_WARNING, "rescue_unreachable",
+				"Rescue port %u is unreachable in region %s, at %s: %s; check "
+				"the firewall, and that listener's address and advertise",
+				addr_port(addr), region->name, addr_text(addr, text),
+				failure_texts[state]);
 			break;
 		}
 	}

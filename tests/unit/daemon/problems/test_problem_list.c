@@ -90,9 +90,59 @@ static void only_valid_counts_of_a_gtm_are_taken(void **state)
 	assert_true(json_equal(counts, expected));
 }
 
+static void expect_scope(const char *kind, const char *text, json_t *sent, const char *expected)
+{
+	CLEANUP(json_drop) json_t *packed = json_pack("[[i, s, s, o*]]", 1, kind, text, sent);
+	CLEANUP(problem_list_fini) struct problem_list list, again;
+
+	problem_list_init(&list);
+	problem_list_init(&again);
+	problem_list_unpack(&list, packed);
+	CLEANUP(json_drop) json_t *repacked = problem_list_pack(&list);
+	problem_list_unpack(&again, repacked);
+	CLEANUP(json_drop) json_t *problems = problem_list_to_json(&again);
+	struct problem_scope scope =
+		problem_scope_read(json_object_get(json_array_get(problems, 0), "scope"));
+	char got[128];
+	snprintf(got, sizeof(got), "%s %s %s", scope.service ?: "-", scope.region ?: "-",
+		 scope.status ?: "-");
+	assert_string_equal(got, expected);
+}
+
+static void a_scope_travels_beside_the_text(void **state)
+{
+	(void)state;
+	expect_scope("region", "Region eu is down", json_pack("{s:s}", "region", "us"), "- us -");
+	expect_scope("errors", "x", json_pack("{s:s, s:i}", "service", "web", "region", 7),
+		     "web - -");
+}
+
+static void the_texts_of_release_0_4_give_their_scope(void **state)
+{
+	static const char *const rows[][3] = {
+		{ "errors", "Service a4xx: More than 5% of the responses", "a4xx - -" },
+		{ "errors", "Service web: Origins answer 4xx to requests", "web - 4xx" },
+		{ "slow", "Service web: Origins answer much later", "web - -" },
+		{ "no_failover", "Service web: Requests fail or are slow", "web - failed,slow" },
+		{ "no_failover", "Service web: Region eu loses packets", "- - -" },
+		{ "service_down", "No region is up for service web: DNS", "web - -" },
+		{ "region", "Region eu is down: its edges report the service as", "- eu -" },
+		{ "region", "Service web is down in region eu: why", "web eu -" },
+		{ "capacity", "Region eu, or a service in it, is above", "- eu -" },
+		{ "rescue_unreachable", "Rescue port 1 is unreachable in region eu, at", "- eu -" },
+		{ "primary", "Service web: origin", "- - -" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+		expect_scope(rows[i][0], rows[i][1], NULL, rows[i][2]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_scope_travels_beside_the_text),
+		cmocka_unit_test(the_texts_of_release_0_4_give_their_scope),
 		cmocka_unit_test(one_problem_on_10000_members_is_one_line),
 		cmocka_unit_test(a_flood_hides_no_other_kind_or_severity),
 		cmocka_unit_test(a_digest_depends_only_on_the_problems),
