@@ -38,6 +38,8 @@ void acme_manager_restore(struct acme_manager *mgr);
 
 /* Returns the status of each certificate. The caller owns the result. */
 json_t *acme_manager_json(const struct acme_manager *mgr);
+struct problem_list;
+void acme_manager_report_problems(const struct acme_manager *mgr, struct problem_list *list);
 /* POST ?name=: orders a certificate now, regardless of the election and of any backoff. */
 void acme_manager_renew(struct acme_manager *mgr, struct admin_request *request);
 /* POST ACME_BUNDLE_ROUTE: sends a bundle to another edge. */

@@ -3,6 +3,8 @@
  * status_metrics: ACME metrics, log events and JSON. A failure is counted on the edge where it
  * occurs. Every edge that serves an overdue certificate reports it, even if no order was attempted.
  */
+#include "cluster/model/partition.h"
+#include "daemon/problems/problem.h"
 #include "edge/acme/ca_json_parse.h"
 #include "edge/acme/manager_priv.h"
 
@@ -145,4 +147,21 @@ json_t *acme_manager_json(const struct acme_manager *mgr)
 	for (size_t i = 0; i < mgr->n_certs; i++)
 		json_array_append_new(all, acme_cert_json(mgr, mgr->certs[i]));
 	return all;
+}
+
+void acme_manager_report_problems(const struct acme_manager *mgr, struct problem_list *list)
+{
+	for (size_t i = 0; i < mgr->n_certs; i++) {
+		const struct cert_state *cert = &mgr->certs[i]->state;
+		const struct cert_summary summary = summarize_cert(mgr, mgr->certs[i]);
+		const char *state = cert_state_name(mgr, cert, &summary);
+		bool is_absent = name_list_contains("missing,expired", span_str(state));
+
+		if (strcmp(state, "valid") != 0)
+			problem_add(
+				list, is_absent ? PROBLEM_CRITICAL : PROBLEM_WARNING, "acme",
+				"ACME certificate %s is %s: see meridianctl certificates{at}%s%s",
+				cert->spec->name, state, summary.problem ? "; last error: " : "",
+				summary.problem ?: "");
+	}
 }
