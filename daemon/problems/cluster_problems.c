@@ -5,6 +5,7 @@
 #include "daemon/problems/cluster_problems.h"
 
 #include "core/base/json_fields.h"
+#include "core/base/release.h"
 #include "daemon/problems/override_text.h"
 
 /* ---- regions ---- */
@@ -215,6 +216,8 @@ void cluster_problems_add_overview(struct problem_list *list, const json_t *over
 
 static const char *member_fault(const struct view_member *member)
 {
+	if (member->is_too_old)
+		return "is refused, because its release is too old: " RELEASE_UPGRADE_PATH;
 	if (member->state == MEMBER_DEAD)
 		return "is dead; if it will not return, remove it with meridianctl forget";
 	if (member->state == MEMBER_SUSPECT)
@@ -258,6 +261,14 @@ void cluster_problems_add_view(struct problem_list *list, const struct view *vie
 		n_live_gtms += (member->roles & ROLE_GTM) && member_is_live(member->state);
 	}
 	problem_list_about(list, NULL);
+	if (view->incompatible_peer.len) {
+		char ip[IP_TEXT_MAX];
+
+		problem_add(list, PROBLEM_WARNING, "member",
+			    "A member at %s is refused, because it is more than one release older "
+			    "or newer: " RELEASE_UPGRADE_PATH,
+			    addr_ip_text(&view->incompatible_peer, ip));
+	}
 	if (view->is_isolated || (n_live == 1 && (view->n_members > 1 || view->is_joining)))
 		problem_add(list, PROBLEM_WARNING, "incomplete",
 			    "This member receives no gossip from any other, so members shown as "

@@ -19,7 +19,8 @@ static const char *stable_cause(const char *cause, char text[PROBLEM_MAX_TEXT_BY
 }
 
 /* Only a request that succeeds resets the count, and an idle origin gets none. */
-static bool origin_fails_unchecked(const struct origin_pool_info *pool, const struct origin_info *origin)
+static bool origin_fails_unchecked(const struct origin_pool_info *pool,
+				   const struct origin_info *origin)
 {
 	if (pool->checked || !origin->stats)
 		return false;
@@ -38,7 +39,8 @@ static bool report_origin(const struct origin_pool_info *pool, const struct orig
 
 	if (origin->draining)
 		problem_add(list, PROBLEM_INFO, "drain", "Origin %s in pool %s is draining%s",
-			    origin->server, pool->name, origin->state == ORIGIN_DOWN ? ", and down" : "");
+			    origin->server, pool->name,
+			    origin->state == ORIGIN_DOWN ? ", and down" : "");
 	else if (origin->state == ORIGIN_DOWN)
 		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is down: %s",
 			    origin->server, pool->name, stable_cause(origin->reason, text));
@@ -46,9 +48,11 @@ static bool report_origin(const struct origin_pool_info *pool, const struct orig
 		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is ejected: %s",
 			    origin->server, pool->name, outlier->reason);
 	else if (origin_fails_unchecked(pool, origin))
-		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s failed its last %d requests",
-			    origin->server, pool->name, MIN_REPORTED_FAILURES);
-	return origin->draining || origin->state == ORIGIN_DOWN || origin->ejection != ORIGIN_ACTIVE;
+		problem_add(list, PROBLEM_WARNING, "origin",
+			    "Origin %s in pool %s failed its last %d requests", origin->server,
+			    pool->name, MIN_REPORTED_FAILURES);
+	return origin->draining || origin->state == ORIGIN_DOWN ||
+	       origin->ejection != ORIGIN_ACTIVE;
 }
 
 /* A pool whose origins are all drained is empty on purpose. */
@@ -71,23 +75,27 @@ static bool pool_is_down(const struct origin_pool_info *pool)
 void pool_problems_report(const struct origin_pool_info *pool, const struct ejector *ejector,
 			  const char *discovery_error, struct problem_list *list)
 {
-	bool has_fault = pool->panics || pool->n_servers_unresolved || pool->n_origins == 0 || discovery_error[0];
+	bool has_fault = pool->panics || pool->n_servers_unresolved || pool->n_origins == 0 ||
+			 discovery_error[0];
 	char text[PROBLEM_MAX_TEXT_BYTES];
 
 	for (size_t i = 0; i < pool->n_origins; i++)
 		has_fault |= report_origin(pool, &pool->origins[i], ejector, list);
 	if (has_fault && pool_is_down(pool)) /* failed requests alone do not show it */
-		problem_add(list, PROBLEM_WARNING, "pool_down", "Pool %s has no working origin", pool->name);
+		problem_add(list, PROBLEM_WARNING, "pool_down", "Pool %s has no working origin",
+			    pool->name);
 	if (pool->panics)
 		problem_add(list, PROBLEM_WARNING, "pool",
-			    "Pool %s is in panic mode: too few origins are up, so all are used", pool->name);
+			    "Pool %s is in panic mode: too few origins are up, so all are used",
+			    pool->name);
 	if (pool->n_servers_unresolved)
 		problem_add(list, PROBLEM_WARNING, "pool",
-			    "Pool %s has server names that do not resolve: %u", pool->name, pool->n_servers_unresolved);
+			    "Pool %s has server names that do not resolve: %u", pool->name,
+			    pool->n_servers_unresolved);
 	else if (pool->n_origins == 0)
 		problem_add(list, PROBLEM_WARNING, "pool", "Pool %s has no origins", pool->name);
 	if (discovery_error[0])
 		problem_add(list, PROBLEM_WARNING, "pool",
-			    "Pool %s may be out of date, because service discovery fails: %s", pool->name,
-			    stable_cause(discovery_error, text));
+			    "Pool %s may be out of date, because service discovery fails: %s",
+			    pool->name, stable_cause(discovery_error, text));
 }
