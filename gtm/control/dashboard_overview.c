@@ -222,7 +222,9 @@ json_t *gtm_overview(void *arg)
 	warn_of_ejected_edges(decision, decided);
 	active_passive_warn(decision, json_object_get(decided, "warnings"));
 	add_dynamic_zones_overview(decided, control->replicas);
-	json_object_set_new(decided, "drills", gtm_drills_json(control));
+	json_object_set_new(
+		decided, "drills",
+		drills_to_json(gtm_drills_registry(control->drill), loop_now(control->loop)));
 	if (decision->is_cut_off)
 		overview_warn(decided, GTM_CUT_OFF_TEXT);
 	return decided;
