@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Both daemons create a missing `state_directory`, or do not start."""
+import os
+import pathlib
+import pwd
+import shutil
+import stat
+import subprocess
+import tempfile
+
+import pytest
+
+from ports import free_port
+from program import NotReady, Program, run_tool
+from test_full_disk import Disk
+
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="changing the user and mounting need root")
+
+
+@pytest.fixture
+def folder():
+    """Other users can enter it, unlike pytest's."""
+    path = pathlib.Path(tempfile.mkdtemp(prefix="meridian-state-"))
+    path.chmod(0o755)
+    yield path
+    shutil.rmtree(path)
+
+
+@pytest.fixture(params=["meridian-edge", "meridian-gtm"])
+def daemon(request, folder):
+    address = f"127.0.0.1:{free_port()}"
+    (folder / "zone").write_text("@ 60 SOA ns admin 1 60 60 60 60\n@ 60 NS ns\nns 60 A 192.0.2.1\n")
+    config = {"workers": 1, "listeners": [{"address": address}], "services": [{"routes": [{"respond": {"body": "ok"}}]}]}
+    if request.param == "meridian-gtm":
+        config = {"node": {"name": "gtm", "region": "control"},
+                  "dns": {"listen": [address], "workers": 1, "zones": [{"name": "a.test", "file": str(folder / "zone")}]}}
+    program = Program("daemon", request.param, config, folder)
+    yield program
+    program.shut_down()
+
+
+def use(daemon: Program, directory: object) -> Program:
+    daemon.config["state_directory"] = str(directory)
+    daemon.write_config()
+    return daemon
+
+
+@pytest.mark.parametrize("user", [None, pytest.param("nobody", marks=needs_root)])
+def test_it_is_created_by_a_start_but_not_by_a_check(daemon, folder, user):
+    if user:
+        daemon.config["process"] = {"user": user}
+    use(daemon, f"{folder}/new/state/")
+    assert "does not exist" not in run_tool(daemon.program, "--check", daemon.path)
+    assert not (folder / "new").exists()
+    daemon.start()
+    for path in folder / "new", folder / "new/state":
+        assert stat.S_IMODE(path.stat().st_mode) == 0o700
+        assert path.stat().st_uid == (pwd.getpwnam(user).pw_uid if user else os.geteuid())
+    assert (folder.stat().st_uid, stat.S_IMODE(folder.stat().st_mode)) == (os.geteuid(), 0o755)
+
+
+@pytest.mark.parametrize("name", ["zone", "zone/state", "dangling"])
+def test_a_path_that_cannot_be_a_directory_stops_the_start(daemon, folder, name):
+    (folder / "dangling").symlink_to("missing/state")
+    with pytest.raises(NotReady, match=f"error storage.no_directory.* directory={folder / name} "):
+        use(daemon, folder / name).start()
+    assert daemon.process.returncode == 1
+
+
+@needs_root
+@pytest.mark.parametrize("lack", ["inodes", "read-only"])
+def test_an_unwritable_disk_does_not_stop_the_start(daemon, folder, lack):
+    disk = Disk(folder / "disk")
+    try:
+        disk.exhaust(lack)
+        use(daemon, disk.path / "state").start()
+        assert daemon.says("warn storage.no_directory")
+        assert daemon.stop() == 0
+    finally:
+        subprocess.run(["umount", "-l", disk.path], check=True)
