@@ -62,9 +62,9 @@ static int saved_load(struct saved_state *state)
 
 	buf_init(&bytes, state->max_bytes);
 	int r = state_file_load(state->file, state->path, &bytes);
+	state->hash = r == 0 ? hash_keyed(buf_span(&bytes)) : 0; /* first: a decoder may save */
 	if (r == 0)
 		r = saved_decode(state, buf_span(&bytes));
-	state->hash = r == 0 ? hash_keyed(buf_span(&bytes)) : 0;
 	if (r < 0 && r != -ENOENT)
 		saved_log(&state->unread, state->path, r);
 	return err_pass(r);

@@ -16,7 +16,7 @@
 #include "core/base/json_base64.h"
 #include "core/base/json_fields.h"
 #include "core/log/log.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "daemon/feature/feature.h"
 #include "daemon/join/enrolments.h"
 #include "daemon/join/issuer_transfer.h"
@@ -188,19 +188,35 @@ static size_t prune_tokens(struct token_table *table)
 	return json_dumpb(scopes, NULL, 0, JSON_COMPACT);
 }
 
-static void pack_tokens(struct token_table *table, struct buf *text)
+static bool pack_tokens(void *arg, struct buf *text)
 {
+	struct token_table *table = arg;
+
 	(void)prune_tokens(table);
 	CLEANUP(json_drop)
 	json_t *root = json_pack("{s:O, s:I}", "tokens", table->tokens, "retired",
 				 (json_int_t)table->n_retired);
 	json_into(text, root);
+	return true;
 }
+
+static int merge_saved_tokens(void *table, struct span text);
+
+static struct saved_state tokens_file = {
+	.name = TOKENS_FILE,
+	.place = SAVED_IN_IDENTITY,
+	.file = &state_json,
+	.max_bytes = GOSSIP_RECORD_MAX_BYTES,
+	.merges = true,
+	.encode = pack_tokens,
+	.decode = merge_saved_tokens,
+	.unsaved = { LOG_LEVEL_ERROR, "token.unsaved",
+		     "cannot save the join tokens; check meridianctl token list on each GTM" },
+};
 
 /* False: they are not saved. */
 static bool publish_tokens(struct token_table *table)
 {
-	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, GOSSIP_RECORD_MAX_BYTES);
@@ -208,15 +224,18 @@ static bool publish_tokens(struct token_table *table)
 	int r = text.failed ? -EMSGSIZE
 			    : cluster_report_record(*table->env->cluster, RECORD_TOKENS,
 						    buf_span(&text));
-	if (r == 0)
-		r = small_file_path(table->env->cluster_conf->identity, TOKENS_FILE, path);
-	if (r == 0)
-		r = state_file_save(&state_json, path, buf_span(&text));
 	if (r < 0)
 		LOG_ERROR("token.unsaved", kv_err(r),
-			  kv_str("msg", "cannot publish or save the join tokens; check meridianctl "
-					"token list on each GTM"));
-	return r == 0;
+			  kv_str("msg", "cannot publish the join tokens; check meridianctl token "
+					"list on each GTM"));
+	return r == 0 && saved_state_commit(&tokens_file) == 0;
+}
+
+static int merge_saved_tokens(void *table, struct span text)
+{
+	if (merge_tokens(table, text, NULL))
+		publish_tokens(table);
+	return 0;
 }
 
 /* ---- the admin route ---- */
@@ -641,15 +660,9 @@ static void tokens_view_changed(void *arg)
 static int tokens_joined(void *arg)
 {
 	struct token_table *table = arg;
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf text;
 
-	buf_init(&text, GOSSIP_RECORD_MAX_BYTES);
-	if (table->tokens &&
-	    small_file_path(table->env->cluster_conf->identity, TOKENS_FILE, path) == 0 &&
-	    state_file_load(&state_json, path, &text) == 0 &&
-	    merge_tokens(table, buf_span(&text), NULL))
-		publish_tokens(table);
+	if (table->tokens)
+		(void)saved_state_open(&tokens_file, table);
 	return 0;
 }
 
@@ -680,6 +693,7 @@ static void tokens_close(void *arg)
 {
 	struct token_table *table = arg;
 
+	saved_state_close(&tokens_file);
 	problem_source_remove(&table->problems);
 	enrolments_close(&table->enrolments);
 	json_decref(table->tokens);
