@@ -115,6 +115,9 @@ void admin_reply_json(struct admin_request *request, json_t *json);
 const char *admin_query(const struct admin_request *request, const char *name);
 /* Responds with the JSON object {"error": text}. */
 void admin_fail(struct admin_request *request, int status, const char *text);
+/* The same with a formatted text, which is cut at 2 KiB. */
+__attribute__((format(printf, 3, 4))) void admin_failf(struct admin_request *request, int status,
+						       const char *fmt, ...);
 /* Defers the response, and discards what the handler has written. Call admin_complete() exactly
  * once. NULL: out of memory, and the handler must respond now. */
 struct admin_deferred *admin_defer(struct admin_request *request);

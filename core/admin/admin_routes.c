@@ -5,6 +5,8 @@
 #include "core/admin/admin_priv.h"
 
 #include <event2/keyvalq_struct.h>
+#include <stdarg.h>
+#include <stdio.h>
 
 #include "core/base/error.h"
 #include "core/log/log.h"
@@ -131,6 +133,17 @@ void admin_fail(struct admin_request *request, int status, const char *text)
 	buf_add_str(request->out, "\n");
 	request->status = status;
 	request->content_type = "application/json";
+}
+
+void admin_failf(struct admin_request *request, int status, const char *fmt, ...)
+{
+	char text[2048];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	admin_fail(request, status, text);
 }
 
 const char *admin_query(const struct admin_request *request, const char *name)
