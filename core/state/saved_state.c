@@ -65,7 +65,7 @@ static int saved_load(struct saved_state *state)
 	state->hash = r == 0 ? hash_keyed(buf_span(&bytes)) : 0; /* first: a decoder may save */
 	if (r == 0)
 		r = saved_decode(state, buf_span(&bytes));
-	if (r < 0 && r != -ENOENT)
+	if (r < 0 && r != -ENOENT && r != -FORMAT_ENEWER)
 		saved_log(&state->unread, state->path, r);
 	return err_pass(r);
 }
@@ -238,8 +238,10 @@ void saved_states_flush(void)
 	struct saved_state *state;
 
 	TAILQ_FOREACH (state, &saved.open, link) {
-		if (state->period_ms)
-			saved_state_changed(state);
+		if (!state->period_ms)
+			continue;
+		state->hash = 0; /* the file may have been removed or damaged */
+		saved_state_changed(state);
 	}
 	state_files_flush();
 }

@@ -70,7 +70,8 @@ struct saved_state {
 
 /* Registers the file and decodes it. In daemon_ops.init, that precedes the saves that an old
  * process makes before it passes on the sockets. Errors: -ENOENT
- * (no file or no directory); others are logged as `unread`. The file is registered in any case. */
+ * (no file or no directory), -FORMAT_ENEWER; others are logged as `unread`. The file is registered
+ * in any case. */
 int saved_state_open(struct saved_state *state, void *arg);
 /* Saves nothing. It is safe on a state that is not open, as are the next three. */
 void saved_state_close(struct saved_state *state);

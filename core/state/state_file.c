@@ -541,39 +541,3 @@ void state_files_stop(void)
 	state_dir_set(STATE_DIR_RELEASED); /* discards the retries, and what is held */
 	ownership.phase = STATE_DIR_OWNED;
 }
-
-struct bytes_write {
-	struct state_write write;
-	const struct state_file *file;
-	struct buf bytes;
-};
-
-static void bytes_write_run(struct state_write *write)
-{
-	const struct bytes_write *job = CONTAINER_OF(write, struct bytes_write, write);
-
-	(void)state_file_save(job->file, write->path, buf_span(&job->bytes));
-}
-
-static void bytes_write_free(struct state_write *write)
-{
-	struct bytes_write *job = CONTAINER_OF(write, struct bytes_write, write);
-
-	buf_fini(&job->bytes);
-	free(job);
-}
-
-void state_file_submit_bytes(const struct state_file *file, const char *path, struct buf *bytes)
-{
-	struct bytes_write *job = bytes->failed ? NULL : malloc(sizeof(*job));
-
-	if (!job) {
-		buf_fini(bytes);
-		return;
-	}
-	*job = (struct bytes_write){ { .run = bytes_write_run, .free = bytes_write_free },
-				     file,
-				     *bytes };
-	snprintf(job->write.path, sizeof(job->write.path), "%s", path);
-	state_file_submit(&job->write);
-}

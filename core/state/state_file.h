@@ -83,9 +83,6 @@ struct state_write {
 /* Takes `write` and runs it on the writer thread, in order of submission. It replaces a queued
  * write of the same path. Without a thread or memory, it runs before this returns. */
 void state_file_submit(struct state_write *write);
-/* The same for content that is encoded already. It takes `bytes`, and drops them if they have
- * failed. A failed save is retried, and `status` lists the disk. */
-void state_file_submit_bytes(const struct state_file *file, const char *path, struct buf *bytes);
 /* Waits until all submitted writes have finished, up to the thread's limit. Not from run() or
  * free(). */
 void state_files_flush(void);

@@ -32,8 +32,6 @@ struct feature_env {
 	const struct rollout_log **rollout_log; /* the rollout feature sets it; else NULL */
 	/* Each worker gets a reference to the snapshot, and drops it after its earlier mail. */
 	void (*pass_through_workers)(const struct feature_env *env, struct snapshot *snapshot);
-	/* Whether a new process is starting, and may have read the state that save() submitted. */
-	bool (*has_successor)(const struct feature_env *env);
 	const struct feature_hooks *hooks;
 	void *arg; /* for the hooks */
 };
@@ -45,8 +43,8 @@ struct feature {
 	int (*open)(const struct feature_env *env, void **ret_state);
 	int (*joined)(void *state); /* the cluster has started; no view has arrived */
 	void (*view_changed)(void *state);
-	/* Submits its state files: at shutdown, and before a binary upgrade's new process reads
-	 * them. */
+	/* Before the new process of a binary upgrade gets the sockets. Ordinary state needs no
+	 * hook: see core/state/saved_state.h. */
 	void (*save)(void *state);
 	/* At shutdown or after a binary upgrade, while the cluster and the admin API are still
 	 * open. It cancels its RPCs and completes its deferred responses. */

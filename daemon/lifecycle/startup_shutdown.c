@@ -446,11 +446,6 @@ static void pass_through_workers(const struct feature_env *env, struct snapshot 
 		(void)worker_thread_send(daemon->workers[i], snapshot, on_passing_snapshot);
 }
 
-static bool has_starting_successor(const struct feature_env *env)
-{
-	return sock_offer_has_successor(CONTAINER_OF(env->mailbox, struct daemon, mailbox)->offer);
-}
-
 static int open_features(struct daemon *daemon)
 {
 	daemon->features.env = (struct feature_env){
@@ -469,7 +464,6 @@ static int open_features(struct daemon *daemon)
 		.view = &daemon->view,
 		.rollout_log = &daemon->rollout_log,
 		.pass_through_workers = pass_through_workers,
-		.has_successor = has_starting_successor,
 		.hooks = daemon->ops->feature_hooks,
 		.arg = daemon->arg,
 	};
@@ -545,7 +539,6 @@ void daemon_free(struct daemon *daemon)
 	loop_timer_stop(&daemon->phase_timer);
 	loop_timer_stop(&daemon->closing_timer);
 	fault_injector_close(daemon->faults);
-	features_save(&daemon->features);
 	if (daemon->has_served)
 		saved_states_flush();
 	features_close(&daemon->features);
