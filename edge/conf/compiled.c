@@ -592,17 +592,6 @@ static void key_log_open(struct edge_config *config)
 			 kv_str("danger", "anyone who can read this file can decrypt all traffic"));
 }
 
-int edge_config_read(const char *path, const struct edge_config *before, struct buf *errors,
-		     struct edge_config **ret_config)
-{
-	const struct edge_certs_reload certs = { .before = before ? before->certs : NULL };
-	struct conf *conf;
-	void *root;
-	int r = conf_read_file(path, &edge_section, &conf, &root);
-
-	return r < 0 ? err_pass(r) : edge_config_compile(conf, before, certs, errors, ret_config);
-}
-
 int edge_config_compile(struct conf *conf, const struct edge_config *before,
 			struct edge_certs_reload certs, struct buf *errors,
 			struct edge_config **ret_config)

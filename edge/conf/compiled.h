@@ -46,12 +46,10 @@ enum edge_config_outcome {
 	EDGE_CONFIG_INVALID = 1, /* `errors` has the warnings and the errors */
 };
 
-/* Reads the file and all files that it names. State that survives a reload is taken from `before`,
- * which may be NULL. Returns an outcome or -ENOMEM. The caller owns one reference. */
-int edge_config_read(const char *path, const struct edge_config *before, struct buf *errors,
-		     struct edge_config **ret_config);
-/* The same for a parsed file, which may have errors. Takes ownership of `conf`. Runs on any thread,
- * one call at a time, even while `before` is in use. May also return -ECANCELED. */
+/* Loads all that a parsed file names. `conf` may have errors, and is moved. State that survives a
+ * reload is taken from `before`, which may be NULL. Runs on any thread, one call at a time, even
+ * while `before` is in use. Returns an outcome, -ENOMEM or -ECANCELED. The caller owns one
+ * reference. */
 int edge_config_compile(struct conf *conf, const struct edge_config *before,
 			struct edge_certs_reload certs, struct buf *errors,
 			struct edge_config **ret_config);

@@ -189,8 +189,7 @@ void unused_warn(struct conf *conf, const struct edge_conf *edge);
 
 /* Warns if a duration that is used in whole seconds has a fraction. */
 void whole_seconds_warn(struct conf *conf, const int64_t *value_ms);
-/* Warns of an asterisk inside a name, because only a final one is a wildcard. */
+/* Refuses a name with more than one asterisk. */
 void wildcards_check(struct conf *conf, const char *const *names, size_t n);
-void wildcards_warn(struct conf *conf, const char *const *names, size_t n);
 /* Whether a client could send this text as its Host. *ret_port is 0 if it has none. */
 bool authority_is_valid(struct span text, uint16_t *ret_port);

@@ -160,20 +160,6 @@ void wildcards_check(struct conf *conf, const char *const *names, size_t n)
 	}
 }
 
-void wildcards_warn(struct conf *conf, const char *const *names, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		const char *star = strchr(names[i], '*');
-
-		if (star && star[1])
-			conf_warn(
-				conf, &names[i],
-				"\"%.80s\" is compared literally, because \"*\" is a wildcard only "
-				"at the end: list the names",
-				names[i]);
-	}
-}
-
 static void host_header_check(struct conf *conf, const struct header_conf *header)
 {
 	uint16_t port;

@@ -16,6 +16,7 @@
 #include "core/base/addr.h"
 #include "core/base/obj.h"
 #include "core/event/loop.h"
+#include "edge/conf/compiled.h"
 
 enum { EDGE_TEST_PATIENCE_MS = 10000 };
 
@@ -54,4 +55,16 @@ static inline void edge_test_file(char *path, const char *text)
 	assert_non_null(file);
 	fputs(text, file);
 	assert_int_equal(fclose(file), 0);
+}
+
+/* As edge_config_compile(), for a file. */
+static inline int edge_config_read(const char *path, const struct edge_config *before,
+				   struct buf *errors, struct edge_config **ret_config)
+{
+	const struct edge_certs_reload certs = { .before = before ? before->certs : NULL };
+	struct conf *conf;
+	void *root;
+	int r = conf_read_file(path, &edge_section, &conf, &root);
+
+	return r < 0 ? r : edge_config_compile(conf, before, certs, errors, ret_config);
 }

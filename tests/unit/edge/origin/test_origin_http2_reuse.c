@@ -176,7 +176,7 @@ static void connection_that_ends_is_forgotten(void **state)
 
 enum { MAX_REQUESTS = 64 };
 
-struct traffic {
+struct test_traffic {
 	struct stage stage;
 	struct arena arena;
 	struct requester *requests[MAX_REQUESTS];
@@ -185,18 +185,18 @@ struct traffic {
 	bool is_silent; /* the origin sends no SETTINGS on a spare */
 };
 
-static void traffic_open(struct traffic *t, bool is_distant)
+static void traffic_open(struct test_traffic *t, bool is_distant)
 {
 	struct h2_client *client;
 
-	*t = (struct traffic){ .is_distant = is_distant };
+	*t = (struct test_traffic){ .is_distant = is_distant };
 	stage_open(&t->stage, POOL_HTTP2);
 	assert_int_equal(listen(t->stage.fd, MAX_REQUESTS), 0);
 	arena_init(&t->arena, 1 << 20);
 	assert_int_equal(origin_http2_add(t->stage.origin, connect_one(&t->stage), &client), 0);
 }
 
-static void traffic_cancel(struct traffic *t)
+static void traffic_cancel(struct test_traffic *t)
 {
 	while (t->n_requests--)
 		t->requests[t->n_requests]->ops->cancel(t->requests[t->n_requests]);
@@ -204,7 +204,7 @@ static void traffic_cancel(struct traffic *t)
 	assert_int_equal(loop_turn(t->stage.loop, 0), 0);
 }
 
-static void traffic_close(struct traffic *t)
+static void traffic_close(struct test_traffic *t)
 {
 	traffic_cancel(t);
 	stage_close(&t->stage);
@@ -212,7 +212,7 @@ static void traffic_close(struct traffic *t)
 }
 
 /* Begins an upload, waits for any spare connection, and returns the upload's connection. */
-static struct h2_client *traffic_upload(struct traffic *t, uint64_t n_bytes)
+static struct h2_client *traffic_upload(struct test_traffic *t, uint64_t n_bytes)
 {
 	const struct requester_setup setup = { .arena = &t->arena };
 	struct h2_client *client = origin_http2(t->stage.origin);
@@ -235,14 +235,14 @@ static struct h2_client *traffic_upload(struct traffic *t, uint64_t n_bytes)
 	return client;
 }
 
-static size_t traffic_connections(const struct traffic *t)
+static size_t traffic_connections(const struct test_traffic *t)
 {
 	return origin_get_stats(t->stage.origin)->n_connections;
 }
 
 static void requests_avoid_a_distant_bulk_transfer(void **state)
 {
-	struct traffic t;
+	struct test_traffic t;
 
 	(void)state;
 	traffic_open(&t, true);
@@ -260,7 +260,7 @@ static void requests_avoid_a_distant_bulk_transfer(void **state)
 
 static void spare_without_settings_is_not_used_or_repeated(void **state)
 {
-	struct traffic t;
+	struct test_traffic t;
 
 	(void)state;
 	traffic_open(&t, true);
@@ -273,7 +273,7 @@ static void spare_without_settings_is_not_used_or_repeated(void **state)
 
 static void silence_on_one_connection_is_checked_on_the_idle_ones(void **state)
 {
-	struct traffic t;
+	struct test_traffic t;
 
 	(void)state;
 	traffic_open(&t, true);
@@ -298,7 +298,7 @@ static void spare_connections_are_bounded(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		struct traffic t;
+		struct test_traffic t;
 
 		traffic_open(&t, cases[i].is_distant);
 		t.stage.origin->shared->setup.has_connection_limit = cases[i].has_limit;

@@ -13,7 +13,7 @@
 static struct metric_block *metrics;
 static struct quic_socket *server;
 static int server_fd;
-static struct client {
+static struct test_client {
 	int fd;
 	struct quic_path path; /* as the server sees it */
 	uint8_t n_queued, n_received;
@@ -42,9 +42,9 @@ static int setup(void **state)
 	assert_int_equal(edge_metrics_new(&metrics), 0);
 	assert_int_equal(quic_socket_new(server_fd, metrics, &server), 0);
 	for (uint32_t i = 0; i < ARRAY_LEN(clients); i++) {
-		struct client *client = &clients[i];
+		struct test_client *client = &clients[i];
 
-		*client = (struct client){ .path.local = bound };
+		*client = (struct test_client){ .path.local = bound };
 		client->fd = udp_open(INADDR_LOOPBACK, &client->path.remote);
 		client->path.local.v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1 + i);
 		assert_int_equal(connect(client->fd, &client->path.local.any, sizeof(bound.v4)), 0);
@@ -70,7 +70,7 @@ static void wait_readable(int fd)
 }
 
 /* A datagram is filled with its sequence number. */
-static void queue(struct client *client, size_t n, size_t len, bool is_probe)
+static void queue(struct test_client *client, size_t n, size_t len, bool is_probe)
 {
 	while (n--) {
 		memset(quic_socket_reserve(server), client->n_queued++, len);
@@ -78,7 +78,7 @@ static void queue(struct client *client, size_t n, size_t len, bool is_probe)
 	}
 }
 
-static void expect_message(struct client *client, size_t len, size_t segment_bytes)
+static void expect_message(struct test_client *client, size_t len, size_t segment_bytes)
 {
 	static uint8_t bytes[1 << 16];
 
