@@ -9,6 +9,7 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
+#include "core/base/release.h"
 #include "ctl/lib/text_table.h"
 #include "ctl/rollout/effects.h"
 
@@ -99,10 +100,9 @@ static void explain_earlier_release(struct rollout_client *client, const char *n
 		client->ctl, (struct api_request){ .path = "/status", .at = client->coordinator });
 
 	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
-		const char *version = string_at(member, "version");
+		unsigned release = release_of(string_at(member, "version"));
 
-		if (has_text(member, "name", name) && version[0] &&
-		    strverscmp(version, MERIDIAN_VERSION) < 0)
+		if (has_text(member, "name", name) && release && release < RELEASE_CURRENT)
 			check_report_add_finding(
 				json_object_get(client->result, "messages"),
 				"a release before " MERIDIAN_VERSION
