@@ -49,12 +49,12 @@ static int remove_tree_entry(const char *path, const struct stat *st, int type, 
 	return 0;
 }
 
-static void remove_tree(const char *dir)
+void bundle_store_remove_tree(const char *dir)
 {
 	(void)nftw(dir, remove_tree_entry, WALK_FDS, FTW_DEPTH | FTW_PHYS);
 }
 
-static int write_bundle_file(const char *dir, size_t from, const struct bundle_file *file)
+int bundle_store_write_file(const char *dir, size_t from, const struct bundle_file *file)
 {
 	char path[SMALL_FILE_PATH_MAX + BUNDLE_PATH_MAX];
 
@@ -97,9 +97,9 @@ static int save_bundle(const char *state_dir, const struct bundle_id *id,
 		r = store_path(state_dir, "bundles", id, path);
 	if (r < 0)
 		return err_pass(r);
-	remove_tree(dir); /* an interrupted attempt */
+	bundle_store_remove_tree(dir); /* an interrupted attempt */
 	for (size_t i = 0; r == 0 && i < bundle->n_files; i++)
-		r = write_bundle_file(dir, strlen(state_dir), &bundle->files[i]);
+		r = bundle_store_write_file(dir, strlen(state_dir), &bundle->files[i]);
 	if (r == 0)
 		r = sync_tree(dir);
 	if (r == 0)
@@ -107,7 +107,7 @@ static int save_bundle(const char *state_dir, const struct bundle_id *id,
 	if (r == 0)
 		r = state_file_save(&file, path, bytes);
 	if (r < 0)
-		remove_tree(dir);
+		bundle_store_remove_tree(dir);
 	return err_pass(r);
 }
 
@@ -173,7 +173,7 @@ static void prune_store_dir(const char *state_dir, const char *kind, const struc
 		for (size_t i = 0; is_unused && i < n_keep; i++)
 			is_unused = memcmp(keep[i].hash, id.hash, sizeof(id.hash)) != 0;
 		if (is_unused && store_path(state_dir, kind, &id, path) == 0)
-			remove_tree(path);
+			bundle_store_remove_tree(path);
 	}
 	closedir(dir);
 }

@@ -32,6 +32,10 @@ int bundle_store_files_dir(const char *state_dir, const struct bundle_id *id, ch
 /* Removes all bundles except `keep`. */
 void bundle_store_prune(const char *state_dir, const struct bundle_id *keep, size_t n_keep);
 
+/* Creates DIR/PATH, and its parent directories after the first `from` bytes. Errors: -errno. */
+int bundle_store_write_file(const char *dir, size_t from, const struct bundle_file *file);
+void bundle_store_remove_tree(const char *dir); /* follows no link */
+
 /* Sets the files that the next start uses. Errors: those of the disk. */
 int bundle_store_set_current(const char *state_dir, const struct bundle_id *id);
 /* Identifies the bundle whose files are in `files_dir`. False: NULL, or not in the store. */
