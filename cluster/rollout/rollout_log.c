@@ -36,7 +36,7 @@ void rollout_log_fini(struct rollout_log *log)
 
 /* ---- reading ---- */
 
-static bool entry_is_complete(const struct rollout_entry *entry)
+bool rollout_entry_is_complete(const struct rollout_entry *entry)
 {
 	return !entry->revision.plan_serial && entry->status.phase == ROLLOUT_COMPLETE;
 }
@@ -65,7 +65,7 @@ static bool entry_is_superseded(const struct rollout_log *log, const struct roll
 	for (size_t i = 0; i < log->n_entries; i++) {
 		const struct rollout_entry *other = log->entries[i];
 
-		if (!other->revision.parent && entry_is_complete(other) &&
+		if (!other->revision.parent && rollout_entry_is_complete(other) &&
 		    (!root || entry_time_s(other) > entry_time_s(root)))
 			root = other;
 	}
@@ -81,7 +81,7 @@ static bool entry_is_superseded(const struct rollout_log *log, const struct roll
 const struct rollout_entry *rollout_log_head(const struct rollout_log *log)
 {
 	for (size_t i = 0; i < log->n_entries; i++) {
-		if (entry_is_complete(log->entries[i]) &&
+		if (rollout_entry_is_complete(log->entries[i]) &&
 		    !entry_is_superseded(log, log->entries[i]))
 			return log->entries[i];
 	}
@@ -140,7 +140,7 @@ bool rollout_log_is_conflict(const struct rollout_log *log, const struct rollout
 	const struct rollout_entry *head = rollout_log_head(log);
 	size_t n = 0;
 
-	if (!entry_is_complete(entry))
+	if (!rollout_entry_is_complete(entry))
 		return false;
 	/* Ancestors have lower numbers, so one pass from the head finds them all. */
 	for (size_t i = 0; i < log->n_entries; i++) {
@@ -247,7 +247,7 @@ static bool log_has_successor(const struct rollout_log *log, const struct retire
 		const struct rollout_entry *entry = log->entries[i];
 
 		if (revision_follows(&entry->revision, id) &&
-		    (entry_is_complete(entry) ||
+		    (rollout_entry_is_complete(entry) ||
 		     !retirement_find(retirement, &entry->revision.author.id)))
 			return true;
 	}
@@ -303,7 +303,7 @@ size_t rollout_log_revoke(struct rollout_log *log, const struct rollout_context 
 		/* For a revoked author, the coordinator rolls back, and says why. */
 		if (trust == STATUS_UNPROVEN)
 			entry->lease_ends_at = MONO_ZERO;
-		bool is_revoked = entry_is_complete(entry) && trust == STATUS_REVOKED;
+		bool is_revoked = rollout_entry_is_complete(entry) && trust == STATUS_REVOKED;
 		if (!is_revoked && entry == rollout_log_head(log))
 			break; /* nothing below the head runs */
 		n_removed += is_revoked;

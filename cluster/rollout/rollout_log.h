@@ -26,6 +26,7 @@ struct rollout_entry {
 	mono_t lease_ends_at;
 	struct buf signed_revision, signed_status;
 };
+bool rollout_entry_is_complete(const struct rollout_entry *entry); /* false for a plan */
 
 struct rollout_log {
 	uint8_t ca_public[CRYPTO_KEY_BYTES];

@@ -89,8 +89,8 @@ static int collect_revisions(struct collector *collector)
 		const struct revision *revision = &backup->log.entries[i]->revision;
 		bool is_head = revision->id == backup->head.id;
 
-		if (backup->log.entries[i]->status.phase != ROLLOUT_COMPLETE ||
-		    revision->plan_serial || (++n > UNDO_REVISIONS && !is_head) ||
+		if (!rollout_entry_is_complete(backup->log.entries[i]) ||
+		    (++n > UNDO_REVISIONS && !is_head) ||
 		    backup_bundle(backup, &revision->bundle).len)
 			continue;
 		hex_write(span_of(revision->bundle.hash, CRYPTO_HASH_BYTES), hash);

@@ -65,8 +65,8 @@ static bool zone_was_recreated(const struct collector *collector, const char *zo
 	for (size_t i = 0; gtm && i < backup->log.n_entries; i++) { /* newest first */
 		const struct revision *revision = &backup->log.entries[i]->revision;
 
-		if (backup->log.entries[i]->status.phase != ROLLOUT_COMPLETE ||
-		    revision->plan_serial || revision->number <= collector->earlier.head.number)
+		if (!rollout_entry_is_complete(backup->log.entries[i]) ||
+		    revision->number <= collector->earlier.head.number)
 			continue;
 		CLEANUP(json_drop) json_t *zones = zones_in_revision(backup, revision, gtm);
 		if (!flag_at(json_object_get(zones, zone), "dynamic"))

@@ -598,8 +598,7 @@ static const struct rollout_entry *find_complete_entry(const struct rollout_log 
 	for (size_t i = 0; i < log->n_entries; i++) {
 		const struct rollout_entry *entry = log->entries[i];
 
-		if (entry->revision.number == number && !entry->revision.plan_serial &&
-		    entry->status.phase == ROLLOUT_COMPLETE &&
+		if (entry->revision.number == number && rollout_entry_is_complete(entry) &&
 		    (!found || rollout_log_is_conflict(log, found)))
 			found = entry;
 	}

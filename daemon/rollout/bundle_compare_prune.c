@@ -154,7 +154,7 @@ void bundle_job_prune(struct rollout *rollout, bundle_job_fn fn)
 	for (size_t i = 0; i < rollout->log.n_entries && job->n_bundles < KEPT_REVISIONS; i++) {
 		const struct rollout_entry *entry = rollout->log.entries[i];
 
-		if (entry->status.phase == ROLLOUT_COMPLETE && !entry->revision.plan_serial)
+		if (rollout_entry_is_complete(entry))
 			job->bundles[job->n_bundles++] = entry->revision.bundle;
 	}
 	for (size_t i = 0; i < ROLLOUT_RECENT_BUNDLES; i++)

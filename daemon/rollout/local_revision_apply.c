@@ -44,7 +44,7 @@ static void identify_running_revision(struct rollout *rollout)
 	for (size_t i = log->n_entries; i-- > 0;) {
 		const struct rollout_entry *entry = log->entries[i];
 
-		if (entry->status.phase == ROLLOUT_COMPLETE && !entry->revision.plan_serial &&
+		if (rollout_entry_is_complete(entry) &&
 		    bundle_id_equal(&entry->revision.bundle, &rollout->local.running))
 			set_running_revision(&rollout->local, &entry->revision);
 	}
