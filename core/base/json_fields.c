@@ -39,6 +39,12 @@ int json_compare_at_us(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
+int json_compare_name(const void *a, const void *b)
+{
+	return strcmp(string_at(*(json_t *const *)a, "name"),
+		      string_at(*(json_t *const *)b, "name"));
+}
+
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))
 {
 	size_t n = json_array_size(items);

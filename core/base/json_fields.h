@@ -15,3 +15,4 @@ bool has_text(const json_t *object, const char *key, const char *text);
 /* Returns a sorted shallow copy of a JSON list. The caller owns it. */
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b));
 int json_compare_at_us(const void *a, const void *b); /* oldest first, by the field "at_us" */
+int json_compare_name(const void *a, const void *b);  /* by the field "name" */

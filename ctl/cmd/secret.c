@@ -13,12 +13,6 @@ enum { ASKED_PER_REGION = 5 };
 
 /* ---- list ---- */
 
-static int compare_secret_names(const void *a, const void *b)
-{
-	return strcmp(string_at(*(json_t *const *)a, "name"),
-		      string_at(*(json_t *const *)b, "name"));
-}
-
 /* `secrets` is indexed by version. */
 static void note_secret_holders(struct rollout_client *client, const json_t *secrets)
 {
@@ -90,7 +84,7 @@ static int list_secrets(struct rollout_client *client, const struct change_optio
 	if (status != COMMAND_OK)
 		return status;
 	CLEANUP(json_drop)
-	json_t *secrets = list_sorted(json_object_get(answer, "secrets"), compare_secret_names);
+	json_t *secrets = list_sorted(json_object_get(answer, "secrets"), json_compare_name);
 	JSON_EACH (secret, secrets) {
 		json_object_del(secret, "held");
 		json_object_del(secret, "wanted");

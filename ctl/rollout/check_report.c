@@ -26,12 +26,6 @@ static const char *check_verdict(const json_t *member, uint64_t id)
 	return has_text(member, "result", "unchanged") ? "unchanged" : "changes";
 }
 
-static int compare_checks(const void *a, const void *b)
-{
-	return strcmp(string_at(*(json_t *const *)a, "name"),
-		      string_at(*(json_t *const *)b, "name"));
-}
-
 static json_t *list_checks(const json_t *members, uint64_t id)
 {
 	CLEANUP(json_drop) json_t *checks = json_array();
@@ -51,7 +45,7 @@ static json_t *list_checks(const json_t *members, uint64_t id)
 				  "reason", why, "predicts_loss",
 				  why ? NULL : json_object_get(member, "predicts_loss")));
 	}
-	return list_sorted(checks, compare_checks);
+	return list_sorted(checks, json_compare_name);
 }
 
 void check_report_add_finding(json_t *findings, const char *text, const char *member)

@@ -100,18 +100,12 @@ static const char *member_rollout_note(const json_t *member, const json_t *state
 						 : "up to date";
 }
 
-static int compare_rollout_members(const void *a, const void *b)
-{
-	return strcmp(string_at(*(json_t *const *)a, "name"),
-		      string_at(*(json_t *const *)b, "name"));
-}
-
 int rollout_print_status(struct buf *out, const json_t *state)
 {
 	static const char *const headings[] = { "MEMBER", "ROLE",      "REGION",
 						"STATE",  ">REVISION", "CONFIGURATION" };
 	CLEANUP(json_drop)
-	json_t *members = list_sorted(json_object_get(state, "members"), compare_rollout_members);
+	json_t *members = list_sorted(json_object_get(state, "members"), json_compare_name);
 	struct grid *table;
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
 
