@@ -170,7 +170,7 @@ static bool list_compared_addresses(const struct probe_comparison *comparison,
 				    const struct probe_subject *subject,
 				    struct probe_target *target)
 {
-	const struct target_set *targets = gtm_targets_current(comparison->control);
+	const struct target_set *targets = gtm_targets_served(comparison->control->targets);
 	const struct addr *addr;
 
 	if (!subject->endpoints) {
@@ -237,7 +237,7 @@ static size_t start_comparison_step(struct comparison_slot *slot)
 
 static struct compared_config compared_config_take(struct gtm_control *control)
 {
-	struct target_set *targets = gtm_targets_current(control);
+	struct target_set *targets = gtm_targets_served(control->targets);
 
 	target_set_ref(targets);
 	return (struct compared_config){ gtm_config_ref(control->config), targets, NULL };
