@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -260,7 +261,7 @@ static int purge_file_mkdir(const char *path)
 	return mkdir(dirname(copy), 0700) < 0 && errno != EEXIST ? err_new(-errno) : 0;
 }
 
-/* Replaces the file with `text`. A failure leaves the old file. */
+/* Replaces the file with `text`. After a failure, `fd` is still the file at `path`. */
 static int purge_file_replace(struct purge_file *file, struct span text)
 {
 	char path[4096];
@@ -282,7 +283,7 @@ static int purge_file_replace(struct purge_file *file, struct span text)
 	}
 	fd_drop(&file->fd);
 	file->fd = TAKE_FD(fd);
-	return 0;
+	return err_pass(disk_sync(dirname(path)));
 }
 
 /* ---- the thread ---- */

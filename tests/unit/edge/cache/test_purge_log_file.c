@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "core/base/hash.h"
@@ -184,6 +185,32 @@ static void torn_end_is_cut(void **state)
 	stage_end(&stage);
 }
 
+static _Atomic unsigned n_dir_syncs;
+
+/* Replaces the C library's function. */
+int fsync(int fd)
+{
+	struct stat st;
+
+	n_dir_syncs += fstat(fd, &st) == 0 && S_ISDIR(st.st_mode);
+	return (int)syscall(SYS_fsync, fd);
+}
+
+/* Otherwise a power cut brings back the old file, which lacks confirmed purges. */
+static void compaction_is_durable_before_it_is_confirmed(void **state)
+{
+	struct stage stage;
+
+	(void)state;
+	stage_begin(&stage);
+	n_dir_syncs = 0;
+	for (size_t i = 0; i < 2 * (size_t)PURGE_LOG_SIZE; i++)
+		add(&stage, PURGE_TAG, false, "");
+	assert_int_equal(settle(&stage), 0);
+	assert_int_equal(n_dir_syncs, 1);
+	stage_end(&stage);
+}
+
 static void file_does_not_grow_for_ever(void **state)
 {
 	struct stage stage;
@@ -337,6 +364,7 @@ int main(void)
 		cmocka_unit_test(file_that_is_garbage_is_begun_anew),
 		cmocka_unit_test(unknown_kind_is_skipped_and_newer_version_is_untouched),
 		cmocka_unit_test(torn_end_is_cut),
+		cmocka_unit_test(compaction_is_durable_before_it_is_confirmed),
 		cmocka_unit_test(file_does_not_grow_for_ever),
 		cmocka_unit_test(what_sources_were_heard_of_is_known_in_the_next_life),
 		cmocka_unit_test(disk_without_room_forgets_no_purge),
