@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conditional_request: evaluates conditional requests such as If-None-Match (RFC 9110 13), and
- * selects the stored responses that a 304 updates (RFC 9111 4.3.4). Pure.
+ * conditional_request: evaluates conditional requests such as If-None-Match (RFC 9110 13). Pure.
  */
 #pragma once
 
@@ -62,12 +61,3 @@ enum precondition precondition_evaluate(const struct http_head *request,
  * a second after Last-Modified (RFC 9110 13.1.5, 8.8.2.2). */
 bool precondition_allows_range(const struct http_head *request, const struct validators *stored,
 			       int64_t now_s);
-
-enum { PRECONDITION_MAX_STORED = 64 };
-/* Returns a bit mask of the stored responses that a 304 updates; 0: none, so fetch unconditionally.
- * `stored` lists exactly those named in the conditional request, at most PRECONDITION_MAX_STORED.
- * There are two deviations from RFC 9111 4.3.4. Different entity tags outweigh an equal
- * Last-Modified, because variants often date from the same second. A 304 without validators, which
- * many origins send, selects a sole stored response. */
-uint64_t validators_selected(const struct validators *response, const struct validators *stored,
-			     size_t n_stored);

@@ -432,7 +432,7 @@ static void on_accept_backoff_over(void *arg)
 {
 	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
 
-	if (!listener->paused && !listener->draining && listener_watch_sockets(listener, true) < 0)
+	if (!listener->draining && listener_watch_sockets(listener, true) < 0)
 		listener_accept_failed(listener, -ENOMEM);
 }
 
@@ -605,21 +605,6 @@ void listener_set_certs(struct listener *listener, struct cert_set *certs)
 	if (listener->quic)
 		listener_quic->update(listener);
 	cert_set_unref(old);
-}
-
-void listener_pause(struct listener *listener)
-{
-	MUST(listener->kind == LISTENER_KIND);
-	listener->paused = true;
-	listener_watch_sockets(listener, false);
-}
-
-int listener_resume(struct listener *listener)
-{
-	MUST(listener->kind == LISTENER_KIND && !listener->draining);
-	listener->paused = false;
-	int r = listener_watch_sockets(listener, true);
-	return r < 0 ? err_pass(r) : 0;
 }
 
 void listener_drain(struct listener *listener)

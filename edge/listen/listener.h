@@ -91,9 +91,6 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 void listener_update(struct listener *listener, const struct listener_conf *conf);
 /* Applies to new connections. Takes a reference. */
 void listener_set_certs(struct listener *listener, struct cert_set *certs);
-/* New connections wait in the kernel until listener_resume(). */
-void listener_pause(struct listener *listener);
-int listener_resume(struct listener *listener);
 /* Accepts the kernel's queue, then stops accepting. Connections close after their current exchange
  * (h1_servers_drain). on_empty runs when none is left, even if there were none. */
 void listener_drain(struct listener *listener);

@@ -31,7 +31,7 @@ struct listener {
 	struct h3_server *http3;
 	struct loop_timer backoff;
 	struct loop_task empty;
-	bool paused, draining, has_successor;
+	bool draining, has_successor;
 	_Atomic int64_t *n_open; /* shared, or points to the next field */
 	_Atomic int64_t n_open_local;
 	struct conn_set *conn_set;

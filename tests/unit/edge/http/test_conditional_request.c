@@ -204,50 +204,6 @@ static void parts_are_sent_of_the_very_same_alone(void **state)
 	}
 }
 
-static void not_modified_selects_what_it_is_about(void **state)
-{
-	enum { STORED = 3 };
-	static const struct {
-		const char *clause, *answer[LINES], *stored[STORED][LINES];
-		size_t n;
-		uint64_t selected;
-	} rows[] = {
-		/* clang-format off */
-		{ "strong", { "ETag: \"a\"" }, { { "ETag: \"a\"" }, { "ETag: \"b\"" } }, 2, 1 },
-		{ "strong, all of it", { "ETag: \"a\"" }, { { "ETag: \"a\"" }, { "ETag: \"b\"" }, { "ETag: \"a\"" } }, 3, 5 },
-		{ "strong, none", { "ETag: \"c\"" }, { { "ETag: \"a\"" }, { "ETag: \"b\"" } }, 2, 0 },
-		{ "strong, a weak one is none", { "ETag: \"a\"" }, { { "ETag: W/\"a\"" } }, 1, 0 },
-		{ "strong, by date", { MODIFIED, DATE }, { { MODIFIED, DATE }, { DATE } }, 2, 1 },
-		{ "strong, another date", { MODIFIED, DATE }, { { "Last-Modified: " EARLIER, DATE } }, 1, 0 },
-		{ "strong, by date where one has no tag", { MODIFIED, DATE }, { { "ETag: \"a\"", MODIFIED, DATE } }, 1, 1 },
-		{ "strong, by date where the tags are so weakly", { "ETag: \"a\"", MODIFIED, DATE }, { { "ETag: W/\"a\"", MODIFIED, DATE } }, 1, 1 },
-		{ "tags that differ come before a date", { "ETag: \"a\"", MODIFIED, DATE }, { { "ETag: \"b\"", MODIFIED, DATE } }, 1, 0 },
-		{ "a date of the same second is not strong", { MODIFIED, DATE }, { { MODIFIED, "Date: " CHANGED } }, 1, 0 },
-		{ "weak", { "ETag: W/\"a\"" }, { { "ETag: W/\"b\"" }, { "ETag: W/\"a\"" } }, 2, 2 },
-		{ "weak, of a strong one", { "ETag: W/\"a\"" }, { { "ETag: \"a\"" } }, 1, 1 },
-		{ "weak, the most recent", { "ETag: W/\"a\"" }, { { "ETag: W/\"a\"", "Date: " EARLIER }, { "ETag: W/\"a\"", "Date: " LATER }, { "ETag: W/\"a\"", "Date: " CHANGED } }, 3, 2 },
-		{ "weak, by date", { MODIFIED }, { { MODIFIED, "Date: " CHANGED }, { DATE } }, 2, 1 },
-		{ "weak, none", { "ETag: W/\"c\"" }, { { "ETag: W/\"a\"" } }, 1, 0 },
-		{ "nothing said of the only one", { DATE }, { { DATE } }, 1, 1 },
-		{ "nothing said of the only one that was asked about", { NULL }, { { "ETag: \"a\"" } }, 1, 1 },
-		{ "nothing said of two", { DATE }, { { "ETag: \"a\"" }, { "ETag: \"b\"" } }, 2, 0 },
-		{ "nothing stored", { "ETag: \"a\"" }, { { NULL } }, 0, 0 },
-		/* clang-format on */
-	};
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct validators stored[STORED], answer = stored_of(rows[i].answer, 304);
-		for (size_t j = 0; j < rows[i].n; j++)
-			stored[j] = stored_of(rows[i].stored[j], 200);
-		uint64_t selected = validators_selected(&answer, stored, rows[i].n);
-		if (selected != rows[i].selected)
-			fail_msg("9111 4.3.4 %s, row %zu: %#llx", rows[i].clause, i,
-				 (unsigned long long)selected);
-		arena_reset(&arena);
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -255,8 +211,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(origin_judges_all_in_their_order, setup, teardown),
 		cmocka_unit_test_setup_teardown(other_methods_and_statuses_pass, setup, teardown),
 		cmocka_unit_test_setup_teardown(parts_are_sent_of_the_very_same_alone, setup,
-						teardown),
-		cmocka_unit_test_setup_teardown(not_modified_selects_what_it_is_about, setup,
 						teardown),
 	};
 

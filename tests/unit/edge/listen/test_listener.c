@@ -206,22 +206,6 @@ static void more_than_the_limit_are_closed_at_once(void **state)
 	close(second);
 }
 
-static void paused_listener_leaves_them_in_the_kernel(void **state)
-{
-	struct world *world = *state;
-
-	open_listener(world);
-	listener_pause(world->listener);
-	int fd = dial(world);
-	say(fd);
-	for (int i = 0; i < 5; i++)
-		assert_int_equal(loop_turn(world->loop, 1), 0);
-	assert_int_equal(listener_n_conns(world->listener), 0);
-	assert_int_equal(listener_resume(world->listener), 0);
-	EXPECT(world, fd, "204");
-	close(fd);
-}
-
 static void drain_serves_whom_the_kernel_has_accepted(void **state)
 {
 	struct world *world = *state;
@@ -521,7 +505,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		LISTENER_TEST(plain_client_is_served),
 		LISTENER_TEST(more_than_the_limit_are_closed_at_once),
-		LISTENER_TEST(paused_listener_leaves_them_in_the_kernel),
 		LISTENER_TEST(drain_serves_whom_the_kernel_has_accepted),
 		LISTENER_TEST(drain_of_an_empty_listener_ends_at_once),
 		LISTENER_TEST(close_ends_exchanges),
