@@ -93,8 +93,8 @@ struct edge_control {
 	} rescue;
 	struct owner_publish owners;
 	struct primary_publish primary;
-	struct follow_publish *follow;               /* owned */
-	uint64_t probe_trust_sent, old_probers_sent; /* hashes: probe_trust_publish.c */
+	struct follow_publish *follow; /* owned */
+	uint64_t probe_trust_sent;     /* a hash: probe_trust_publish.c */
 
 	/* Refreshes the guards' files and URLs: control.c. */
 	struct cred_updater guard_refresh;

@@ -402,7 +402,7 @@ void self_check_stop(struct self_check *check)
 
 	loop_timer_stop(&check->timer);
 	/* A failed liveness probe also ends in SIGTERM. */
-	if (!daemon->has_successor && !daemon->liveness.has_stuck_worker)
+	if (!daemon->liveness.has_stuck_worker)
 		crash_loop_mark_stopped(check->crashes_path);
 }
 
