@@ -298,7 +298,6 @@ static int edge_worker_init(struct edge_worker *worker, struct daemon *daemon)
 	worker->ctx.guard_site = (struct guard_worker){
 		.loop = worker->ctx.loop,
 		.mailbox = worker->ctx.mailbox,
-		.io_pool = worker->ctx.disk_pool,
 		.cpu_pool = worker->ctx.cpu_pool,
 		.waf_pool = worker->ctx.inspect_pool,
 		.metrics = worker->ctx.metrics,
