@@ -119,6 +119,6 @@ def papers(identity: pathlib.Path | None, key: Ed25519PrivateKey | None = None,
 
 def marker(client: str = "203.0.113.66:1", guards: str = "", service: str = "web") -> tuple[str, str]:
     """As edge/rescue/rescue_header.c describes it."""
-    parts = ["\x08", service, guards, "", "", "", client, "192.0.2.1:80", client] + [""] * 8
+    parts = ["\x08", service, guards, "", "", "", client, "192.0.2.1:80", client] + [""] * 9
     packed = b"".join(len(part).to_bytes(2, "big") + part.encode() for part in parts)
     return "meridian-rescue", base64.b64encode(packed).decode()

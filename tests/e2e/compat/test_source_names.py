@@ -9,7 +9,10 @@ import pytest
 
 from versions import CURRENT, RELEASED, Version
 
-REMOVED_IN_0_5_0 = {"zone.unsteered"}  # its configuration is refused
+REMOVED_IN_0_5_0 = {
+    "zone.unsteered",  # its configuration is refused
+    "cluster.evictions_old", "cluster.services_truncated",  # about members of 0.2.0 and earlier
+}
 
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 TOKEN = re.compile(rf"/\*.*?\*/|//[^\n]*|'(?:[^'\\]|\\.)+'|{STRING}|[(){{}}]", re.S)
