@@ -47,7 +47,7 @@ enum events_message_kind {
 	EVENTS_POLL = 35,    /* requests the recipient's position for that issuer */
 	EVENTS_ACKS = 36,    /* further rows: the position of each member */
 	EVENTS_REPORT = 37,  /* a summary of other regions' acks, for a local member; no rows */
-	EVENTS_HORIZON = 38, /* rows: all positions; sent only on request, so never to 0.2.0 */
+	EVENTS_HORIZON = 38, /* rows: all positions; sent only on request */
 };
 
 struct events_row {

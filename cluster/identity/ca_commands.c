@@ -18,8 +18,7 @@
 
 enum {
 	SECONDS_PER_DAY = 86400,
-	BACKDATE_S =
-		3600, /* for slow clocks; release 0.1.0 tolerates only five minutes by itself */
+	BACKDATE_S = 3600, /* for slow clocks */
 };
 
 static int ca_file_error(char *reterr, const char *dir, const char *name, int r)

@@ -19,7 +19,6 @@ enum traffic_count {
 	TRAFFIC_MISSES, /* a cache lookup went to an origin */
 	TRAFFIC_TIMES,  /* buckets: from the request head to the end of the response */
 	TRAFFIC_RTTS = TRAFFIC_TIMES + TRAFFIC_BUCKETS, /* buckets: client round-trip times */
-	/* Releases up to 0.2.0 report none of these three, so they have a total of their own. */
 	TRAFFIC_LOOKUPS = TRAFFIC_RTTS + TRAFFIC_BUCKETS,
 	TRAFFIC_OFFLOADED,  /* lookups that caused no origin request */
 	TRAFFIC_PEER_HITS,  /* lookups that another edge's cache answered */

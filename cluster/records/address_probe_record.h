@@ -104,7 +104,7 @@ const struct reach_request *reach_request_read(struct span bytes, struct arena *
 
 /* ---- targets ---- */
 
-/* What a target tests. Each layer has its own key, which older GTMs ignore, and so must have been
+/* What a target tests. Each layer has its own key, and so must have been
  * seen working itself. The number is part of the key. */
 enum reach_layer {
 	LAYER_BASIC = 0,       /* a half-open connect, or a service's explicit probe */
@@ -154,7 +154,7 @@ enum reach_outcome {
 	REACH_NO_ROUTE = 3,
 	REACH_HTTP_FAILED = 4, /* no valid response */
 	REACH_BAD_STATUS = 5,
-	/* Only for client probes: release 0.2.0 drops a result with one of these. */
+	/* Only for client probes. */
 	REACH_STALLED = 6, /* connected, and then timed out */
 	REACH_RESET = 7,
 	REACH_UNRELIABLE = 8, /* some probes pass, but too many are late */

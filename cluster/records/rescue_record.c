@@ -24,7 +24,7 @@
 
 enum { MAX_REGIONS = 255, DRAINED = 0x80, COUNT = 0x03, CAPACITY_BITS = 12, ANY_CAPACITY = 0xffff };
 enum { MIN_ROW_BYTES = 4, FORWARD_SHIFT = 2 };
-enum { PASSIVE = 1, SERVES_HITS = 2 }; /* release 0.2.0 sends 0 or 6 to 31, also with DRAINED */
+enum { PASSIVE = 1, SERVES_HITS = 2 }; /* in place of `forward`, with DRAINED */
 _Static_assert((int)RESCUE_MAX_TARGETS == (int)COUNT, "a row has room for any count");
 
 struct name_table {

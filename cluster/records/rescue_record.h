@@ -29,7 +29,7 @@ struct rescue_row {
 };
 
 /* A row whose service name has this prefix, with a member_id_number(), tells that edge to forward
- * all of the service's requests. Release 0.2.0 ignores it as an unknown service. */
+ * all of the service's requests. */
 #define RESCUE_EJECTED_PREFIX "%016" PRIx64 " "
 enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
 
@@ -40,8 +40,8 @@ enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
  * past its deadline. */
 #define RESCUE_DEADLINE_PREFIX "drain-deadline "
 
-/* The roles of `failback: manual`, in a form that older edges accept: they treat a passive region
- * as drained, and ignore a target in their own region. */
+/* The roles of `failback: manual`: a passive region is drained, and an active one is its own
+ * target. */
 static inline bool rescue_row_is_passive(const struct rescue_row *row)
 {
 	return row->is_drained && row->forward == RESCUE_FORWARD_ALL;

@@ -3,8 +3,8 @@
  * sock_state_channel: a non-blocking stream socket between the two processes of a binary upgrade,
  * for state that is too large for a file. It outlives the upgrade's own connection.
  *
- * The new process attaches one end to its first request. Releases up to 0.2.0 neither send nor
- * receive it, so the channel is then missing or closed. Implemented in sock_binary_upgrade.c.
+ * The new process attaches one end to its first request. Without a free descriptor, the channel is
+ * missing or closed. Implemented in sock_binary_upgrade.c.
  */
 #pragma once
 

@@ -299,8 +299,8 @@ static bool is_path_outcome(enum reach_outcome outcome)
 }
 
 /* A closed port is left to the half-open connect. So is a client probe's failure to connect, which
- * is still reported for a while after an outage. Vantage points of release 0.2.0 send no client
- * probes, and a single newer one may have a bad path of its own. */
+ * is still reported for a while after an outage. A single vantage point may
+ * have a bad path of its own. */
 static bool client_probe_is_ignored(const struct probes_update *update,
 				    const struct probed_target *at)
 {
@@ -419,7 +419,7 @@ static bool probe_fails_everywhere(const struct probed_target *at)
 {
 	const struct reach_target *target = &at->target;
 
-	/* Edges without a client probe may be full, or older and have the same fault. */
+	/* Edges without a client probe may be full, and have the same fault. */
 	if (target->layer != LAYER_BASIC)
 		return fails_in_many_regions(at->peers) ||
 		       (!at->peers->any_ok &&

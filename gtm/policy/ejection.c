@@ -132,7 +132,7 @@ static bool has_own_addresses(const struct edge_set *edges, const struct view_me
 	return true;
 }
 
-/* Release 0.1.0 reports no failures, and would look healthy. A large region has only its total. */
+/* An edge without a report would look healthy. A large region has only its total. */
 static bool neighbours_report(const struct edge_set *edges, const struct view_member *edge)
 {
 	for (size_t i = 0; i < edges->n; i++) {
