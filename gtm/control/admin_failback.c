@@ -84,9 +84,7 @@ static void on_failback_route(struct admin_request *request, void *arg)
 	const char *name = admin_query(request, "name");
 	size_t index = steer_conf_name(conf, name);
 
-	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon))
-		admin_fail(request, 503, DAEMON_UNSETTLED);
-	else if (request->method != ADMIN_POST && !name)
+	if (request->method != ADMIN_POST && !name)
 		list_failback_names(request, control->planner);
 	else if (index == conf->n_names)
 		refuse_failback(
@@ -105,8 +103,8 @@ static void on_failback_route(struct admin_request *request, void *arg)
 
 int admin_failback_add_route(struct admin *admin, struct gtm_control *control)
 {
-	int r = admin_route_add(admin, "/failback", ADMIN_GET | ADMIN_POST, on_failback_route,
-				control,
+	int r = admin_route_add(admin, "/failback", ADMIN_GET | ADMIN_POST | ADMIN_SAVES,
+				on_failback_route, control,
 				"lists the active region of each name with `failback: manual`; to "
 				"move its clients, POST ?name=[&region=]");
 

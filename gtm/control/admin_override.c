@@ -259,10 +259,6 @@ static void on_override_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = arg;
 
-	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {
-		admin_fail(request, 503, DAEMON_UNSETTLED);
-		return;
-	}
 	if (span_eq(span_str(admin_query(request, "kind")), SPAN_LIT("bad-content")) &&
 	    !route_scopes_require(request, SCOPE_PURGE, admin_query(request, "service")))
 		return;
@@ -292,7 +288,7 @@ static void on_override_route(struct admin_request *request, void *arg)
 
 int gtm_override_add_route(struct admin *admin, struct gtm_control *control)
 {
-	return err_pass(admin_route_add(admin, "/override", ADMIN_GET | ADMIN_POST,
+	return err_pass(admin_route_add(admin, "/override", ADMIN_GET | ADMIN_POST | ADMIN_SAVES,
 					on_override_route, control,
 					"lists the operator overrides of regions; to set one, POST "
 					"?region=&kind=up|down|drain|bad-content|clear[&service=&"
