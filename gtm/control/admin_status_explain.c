@@ -54,8 +54,7 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 	json_object_set_new(root, "invalid_entries",
 			    skipped_certs_append(conf_tolerate_list(control->config->conf)));
 	json_object_set_new(root, "catching_up", json_boolean(control->is_catching_up));
-	json_object_set_new(root, "probes", gtm_probes_json(control));
-	json_object_set_new(root, "addresses", gtm_addresses_json(control));
+	gtm_probes_add_status(control, root);
 	json_object_set_new(root, "targets", gtm_targets_json(control->targets));
 	json_object_set_new(root, "drill_fault", fault_injector_to_json(control->daemon.faults));
 	json_object_set_new(root, "warnings",
@@ -68,12 +67,6 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 	if (control->daemon.view)
 		json_object_set_new(root, "view", view_to_json(control->daemon.view));
 	admin_reply_json(request, TAKE(root));
-}
-
-static bool find_steered_name(const struct steer_conf *steer, const char *name, size_t *ret_index)
-{
-	*ret_index = steer_conf_name(steer, name);
-	return *ret_index < steer->n_names;
 }
 
 /* Looks the name up as a query would: through wildcards, and CNAME, DNAME and ALIAS records. */
@@ -115,8 +108,8 @@ static void on_explain_route(struct admin_request *request, void *arg)
 	const char *client_text = admin_query(request, "client");
 	const char *resolver = admin_query(request, "resolver");
 	struct client_net client;
+	size_t index = steer_conf_name(steer, name);
 	bool is_alias = false;
-	size_t index;
 
 	if (!name || !client_net_parse(client_text, resolver, &client)) {
 		admin_fail(request, 400,
@@ -124,7 +117,7 @@ static void on_explain_route(struct admin_request *request, void *arg)
 			   "&resolver=ADDRESS, or both");
 		return;
 	}
-	if (!find_steered_name(steer, name, &index) &&
+	if (index == steer->n_names &&
 	    !find_steered_target(control->config->zones, name, &index, &is_alias)) {
 		fail_unknown_name(request, steer, name);
 		return;
@@ -150,9 +143,9 @@ static void on_drill_sight_route(struct admin_request *request, void *arg)
 	const struct gtm_control *control = arg;
 	const struct steer_conf *steer = &control->config->steering.conf;
 	const char *name = admin_query(request, "name");
-	size_t index;
+	size_t index = steer_conf_name(steer, name);
 
-	if (!find_steered_name(steer, name, &index)) {
+	if (index == steer->n_names) {
 		fail_unknown_name(request, steer, name ? name : "");
 		return;
 	}

@@ -9,7 +9,6 @@
 #include "core/state/saved_state.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/resolve/target_local_zones.h"
-#include "gtm/resolve/target_refresh_cache.h"
 #include "gtm/steer/alias_answers.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/zone.h"
@@ -187,15 +186,9 @@ static void want_all_targets(struct target_collector *collector, const struct gt
 	want_endpoint_targets(collector, &config->steering.conf);
 }
 
-int gtm_targets_preview(const struct gtm_targets *targets, const struct gtm_config *config,
-			const struct zone_set *zones, struct target_set **ret_set)
+struct target_cache *gtm_targets_cache(struct gtm_targets *targets)
 {
-	return err_pass(gtm_targets_list(targets->cache, config, zones, ret_set));
-}
-
-void gtm_targets_merge(struct gtm_targets *targets, const struct target_cache *from)
-{
-	target_cache_merge(targets->cache, from);
+	return targets->cache;
 }
 
 int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config,

@@ -6,16 +6,14 @@
 #pragma once
 
 #include "core/base/json.h"
-#include "gtm/resolve/target_snapshot.h"
+#include "gtm/resolve/target_refresh_cache.h"
 
 struct alias_table;
 struct gtm_config;
 struct gtm_targets;
-struct loop;
 struct zone_set;
 struct metric_scrape;
 struct steer_table;
-struct target_cache;
 
 struct gtm_targets_setup {
 	struct loop *loop;
@@ -32,14 +30,11 @@ void gtm_targets_close(struct gtm_targets *targets);
 /* The targets of the current configuration and zones. Borrowed; NULL: none. The pointer changes
  * only with the content, and on_change() runs soon after each change. */
 struct target_set *gtm_targets_served(struct gtm_targets *targets);
-/* The targets of any configuration, from answers that are already known. The caller releases the
- * set, also after -ENOMEM. */
-int gtm_targets_preview(const struct gtm_targets *targets, const struct gtm_config *config,
-			const struct zone_set *zones, struct target_set **ret_set);
-/* The same with the answers in `cache`, on that cache's thread. */
+struct target_cache *gtm_targets_cache(struct gtm_targets *targets); /* borrowed */
+/* The targets of any configuration, from the answers in `cache`, on that cache's thread. The caller
+ * releases the set, also after -ENOMEM. */
 int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config,
 		     const struct zone_set *zones, struct target_set **ret_set);
-void gtm_targets_merge(struct gtm_targets *targets, const struct target_cache *from);
 /* The answers for the current zones and `steer`, which was decided with the targets `steered`: a
  * reference, or NULL. Errors: -ENOMEM, -EIO. */
 int gtm_targets_aliases(struct gtm_targets *targets, const struct steer_table *steer,

@@ -167,7 +167,7 @@ static int gtm_prepare(void *arg)
 	int r = target_prefetch_run(&prefetch, control->config, control->config->zones, NULL);
 	if (r < 0)
 		return err_pass(r);
-	gtm_targets_merge(control->targets, prefetch.cache);
+	target_cache_merge(gtm_targets_cache(control->targets), prefetch.cache);
 	steer_new_targets(true, control);
 	return 0;
 }

@@ -149,10 +149,7 @@ void on_gtm_moves_route(struct admin_request *request, void *arg);
 
 /* ---- probe_setup.c ---- */
 
-/* This member's probe results. Owned by the caller. */
-json_t *gtm_probes_json(const struct gtm_control *control);
-/* As address_health_to_json(). */
-json_t *gtm_addresses_json(const struct gtm_control *control);
+void gtm_probes_add_status(const struct gtm_control *control, json_t *status);
 /* Errors: -ENOMEM. */
 int gtm_probes_open(struct gtm_control *control);
 void gtm_probes_close(struct gtm_control *control);

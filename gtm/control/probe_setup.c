@@ -145,9 +145,8 @@ static bool has_address_targets(const struct gtm_probes *probes)
 	return plan->packed.len || plan->request.n_endpoints || plan->request.n_local_checks;
 }
 
-static void on_probes_timer(void *arg)
+void gtm_probes_update(struct gtm_control *control)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	CLEANUP(buf_fini) struct buf requests;
@@ -183,9 +182,9 @@ static void on_probes_timer(void *arg)
 	control->probes->n_left_out = n_left_out;
 }
 
-void gtm_probes_update(struct gtm_control *control)
+static void on_probes_timer(void *arg)
 {
-	on_probes_timer(control);
+	gtm_probes_update(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND));
 }
 
 void gtm_probes_schedule(struct gtm_control *control)
@@ -218,12 +217,9 @@ void gtm_probes_close(struct gtm_control *control)
 	free(TAKE(control->probes));
 }
 
-json_t *gtm_probes_json(const struct gtm_control *control)
+void gtm_probes_add_status(const struct gtm_control *control, json_t *status)
 {
-	return prober_to_json(control->probes->prober);
-}
-
-json_t *gtm_addresses_json(const struct gtm_control *control)
-{
-	return address_health_to_json(control->probes->addresses);
+	json_object_set_new(status, "probes", prober_to_json(control->probes->prober));
+	json_object_set_new(status, "addresses",
+			    address_health_to_json(control->probes->addresses));
 }

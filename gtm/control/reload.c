@@ -100,7 +100,7 @@ static bool preview_steering(const struct gtm_control *control, const struct gtm
 	*side = (struct dns_effects_side){ .dns = &config->gtm->dns,
 					   .zones = zones,
 					   .is_stopping = &control->is_stopping };
-	if (gtm_targets_preview(control->targets, config, zones, &targets) == 0)
+	if (gtm_targets_list(gtm_targets_cache(control->targets), config, zones, &targets) == 0)
 		side->decision = planner_preview(control->planner, &config->steering.conf, targets,
 						 control->daemon.view, gtm_now(control));
 	target_set_unref(targets);
@@ -198,7 +198,7 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 	int r = reload->r;
 
 	if (reload->prefetch.cache)
-		gtm_targets_merge(control->targets, reload->prefetch.cache);
+		target_cache_merge(gtm_targets_cache(control->targets), reload->prefetch.cache);
 	if (r == GTM_CONFIG_OK && !reload->is_dry_run)
 		r = sock_offer_has_successor(control->daemon.offer)
 			    ? -EBUSY

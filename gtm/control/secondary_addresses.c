@@ -7,7 +7,6 @@
 
 #include "core/base/error.h"
 #include "gtm/resolve/target_local_zones.h"
-#include "gtm/resolve/target_refresh_cache.h"
 #include "gtm/resolve/target_response_parse.h"
 #include "gtm/xfr/secondary_answers.h"
 #include "gtm/zone/alias_owner_list.h"

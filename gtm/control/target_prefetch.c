@@ -7,7 +7,6 @@
 
 #include "core/base/error.h"
 #include "gtm/resolve/target_local_zones.h"
-#include "gtm/resolve/target_refresh_cache.h"
 
 enum { WAIT_MS = 5000, TURN_MS = 100 };
 
