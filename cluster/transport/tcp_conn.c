@@ -140,7 +140,7 @@ static void tcp_conn_flush(struct tcp_conn *conn)
 		if (r == CONN_BLOCKED)
 			break;
 		if (r != CONN_OK) {
-			tcp_conn_end(conn, strcmp(conn_reason(conn->stream), "reset") == 0
+			tcp_conn_end(conn, conn_failure_cause(conn->stream) == CONN_CAUSE_RESET
 						   ? TCP_RESET
 						   : TCP_TIMED_OUT);
 			return;
@@ -480,11 +480,11 @@ void tcp_conn_set_deadline(struct tcp_conn *conn)
 
 static enum tcp_loss tcp_loss_of(const struct conn *stream)
 {
-	const char *reason = conn_reason(stream);
+	enum conn_cause cause = conn_failure_cause(stream);
 
-	if (strcmp(reason, "refused") == 0)
+	if (cause == CONN_CAUSE_REFUSED)
 		return TCP_REFUSED;
-	return strcmp(reason, "reset") == 0 ? TCP_RESET : TCP_TIMED_OUT;
+	return cause == CONN_CAUSE_RESET ? TCP_RESET : TCP_TIMED_OUT;
 }
 
 /* A HELLO costs several curve operations, so each loop iteration answers only a few. */
