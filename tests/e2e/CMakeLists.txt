@@ -3,8 +3,8 @@
 
 # `tests/run`: one file for each capability. They may use only the packages of the part `test`.
 set(main
-	acme admin cache cache_purge cluster_limit compress config_input crash_report discover dns_transfer dns_update
-	dns_xdp dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
+	acme admin cache cache_purge cluster_limit compress config_input crash_report ctl_release discover dns_transfer
+	dns_update dns_xdp dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
 	invalid_entries life logs long_streams overview pools rescue retry rollout routing share_upgrade silent_regions
 	steering tcp tls top_tail/requests tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.

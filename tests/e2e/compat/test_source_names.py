@@ -12,6 +12,7 @@ from versions import CURRENT, RELEASED, Version
 REMOVED_IN_0_5_0 = {
     "zone.unsteered",  # its configuration is refused
     "cluster.evictions_old", "cluster.services_truncated",  # about members of 0.2.0 and earlier
+    "older", "older_release", "posted",  # undocumented fields about members before 0.4.0
 }
 
 STRING = r'"(?:[^"\\\n]|\\.)*"'
@@ -38,8 +39,9 @@ def literals(text: str):
 
 
 def arguments(text: str) -> set[str]:
-    """A name in a table does not count: the event timeline lists event names that it does not log."""
-    return {literal for literal, is_argument in literals(text) if is_argument}
+    """A name in a table does not count: the event timeline lists event names that it does not log. A saved state's
+    events do, and follow their level."""
+    return {literal for literal, is_argument in literals(text) if is_argument} | set(re.findall(r'{\s*LOG_LEVEL_\w+,\s*"([^"]+)"', text))
 
 
 def keys(text: str) -> set[str]:

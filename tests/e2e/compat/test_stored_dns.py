@@ -142,7 +142,7 @@ def test_a_promotion_is_kept(tmp_path):
         first, second = map(RELEASED.start, site.gtms)
         second.add("before", "A", "192.0.2.1")
         RELEASED.ctl(second, "zone", "promote", ZONE)
-        until(lambda: first.replication()["role"] == "follower", "the old primary follows")
+        until(lambda: RELEASED.json(first, "zone", "status", ZONE)["zones"][0]["update"]["role"] == "follower", "the old primary follows")
         stop(first, second)
 
         assert CURRENT.start(second).replication()["role"] == "primary"
