@@ -110,10 +110,12 @@ static void gtm_problems_report_load(const struct decision *decision, struct pro
 	}
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		if (full & region_bit(i))
-			problem_add(list, PROBLEM_WARNING, "capacity",
-				    "Region %s, or a service in it, is above %d%% of its capacity: "
-				    "see meridianctl status --all{at}",
-				    conf->regions[i].name, FULL_PCT);
+			problem_add_scoped(
+				list, (struct problem_scope){ .region = conf->regions[i].name },
+				PROBLEM_WARNING, "capacity",
+				"Region %s, or a service in it, is above %d%% of its capacity: "
+				"see meridianctl status --all{at}",
+				conf->regions[i].name, FULL_PCT);
 	}
 }
 
@@ -134,17 +136,20 @@ static void gtm_problems_report_unrelieved(const struct decision *decision,
 					    "regions cannot serve all its clients: add capacity",
 					    conf->services[k].name, conf->regions[i].name);
 			if (sites[i].is_up && error_status_is_unrelieved(&sites[i].errors))
-				problem_add(list,
-					    error_status_is_critical(&sites[i].errors)
-						    ? PROBLEM_CRITICAL
-						    : PROBLEM_WARNING,
-					    "no_failover",
-					    "Service %s: Requests fail or are slow, and error "
-					    "steering cannot move the clients: %s",
-					    conf->services[k].name,
-					    sites[i].errors.state == ERRORS_OVER_CAPACITY
-						    ? "a region is over its capacity; add capacity"
-						    : "check its origins");
+				problem_add_scoped(
+					list,
+					(struct problem_scope){ .service = conf->services[k].name,
+								.status = "failed,slow" },
+					error_status_is_critical(&sites[i].errors)
+						? PROBLEM_CRITICAL
+						: PROBLEM_WARNING,
+					"no_failover",
+					"Service %s: Requests fail or are slow, and error "
+					"steering cannot move the clients: %s",
+					conf->services[k].name,
+					sites[i].errors.state == ERRORS_OVER_CAPACITY
+						? "a region is over its capacity; add capacity"
+						: "check its origins");
 		}
 	}
 	for (size_t i = 0; set && i < set->n; i++) {

@@ -314,18 +314,13 @@ static bool any_edge_has_rescue(const struct readiness_round *round, const char 
 	return false;
 }
 
-/* A problem has no field for the region, so its text is searched. */
 static bool problem_names_region(const json_t *problem, const struct steer_conf *conf,
 				 region_set regions)
 {
-	char words[VIEW_NAME_MAX + 16];
+	uint8_t region = baseline_region(conf->baseline,
+					 span_at(json_object_get(problem, "scope"), "region"));
 
-	for (size_t i = 0; i < conf->n_regions; i++) {
-		snprintf(words, sizeof(words), " region %s,", conf->regions[i].name);
-		if ((regions & region_bit(i)) && strstr(string_at(problem, "text"), words))
-			return true;
-	}
-	return false;
+	return region != NO_REGION && (regions & region_bit(region));
 }
 
 static void check_rescue_path(const struct readiness_round *round, size_t lost, region_set targets,
