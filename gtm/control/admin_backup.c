@@ -43,14 +43,12 @@ static void reply_with_snapshot(struct admin_request *request, void *arg)
 {
 	struct snapshot_call *call = arg;
 	struct backup_snapshot *snapshot = find_backup_snapshot("");
-	char error[SMALL_FILE_PATH_MAX + 128];
 	uint8_t id[SNAPSHOT_ID_BYTES];
 	int r = call->r < 0 ? call->r : crypto_random(id, sizeof(id));
 
 	request->skips_audit = true; /* reading the snapshot is audited */
 	if (r < 0) {
-		snprintf(error, sizeof(error), "cannot read %s: %.64s", call->name, err_text(r));
-		admin_fail(request, 500, error);
+		admin_failf(request, 500, "cannot read %s: %.64s", call->name, err_text(r));
 	} else if (call->bytes.len == 0) {
 		admin_reply_json(request, json_pack("{s:i}", "size", 0));
 	} else {

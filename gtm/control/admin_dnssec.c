@@ -5,7 +5,6 @@
  */
 #include "gtm/control/admin_dnssec.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #include "core/base/error.h"
@@ -131,14 +130,6 @@ static const struct zone *find_signed_zone(const struct gtm_config *config, cons
 	return zone && gtm_signing_of(zone) ? zone : NULL;
 }
 
-static void fail_ds_seen(struct admin_request *request, const char *directory, int r)
-{
-	char text[512];
-
-	snprintf(text, sizeof(text), "cannot record the DS in %.300s: %s", directory, err_text(r));
-	admin_fail(request, 503, text);
-}
-
 static void on_ds_seen_route(struct admin_request *request, void *arg)
 {
 	const struct dnssec_routes *routes = arg;
@@ -188,7 +179,8 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 		admin_fail(request, 503,
 			   "the key directory is locked by a GTM that is updating it; try again");
 	else if (r < 0)
-		fail_ds_seen(request, zone->dnssec.dir, r);
+		admin_failf(request, 503, "cannot record the DS in %.300s: %s", zone->dnssec.dir,
+			    err_text(r));
 	else
 		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
 }

@@ -7,7 +7,6 @@
 #include "gtm/control/drill.h"
 
 #include <math.h>
-#include <stdio.h>
 
 #include "cluster/conf/gossip_timing_conf.h"
 #include "cluster/model/thresholds.h"
@@ -160,18 +159,19 @@ void gtm_drills_serve_settings(struct admin_request *request, const struct gtm_d
 	const char *wanted = admin_query(request, "name");
 	const size_t index = wanted ? steer_conf_name(steer, wanted)
 				    : default_drill_name(steer, admin_query(request, "failback"));
-	char why[256];
 
 	if (!view) {
 		admin_fail(request, 400, "this GTM is not in a cluster, so it cannot run drills");
 		return;
 	}
 	if (index == steer->n_names) {
-		snprintf(why, sizeof(why),
-			 "\"%.128s\" is not a steered name; see dns.zones[].steer",
-			 wanted ? wanted : "");
-		admin_fail(request, 400,
-			   wanted ? why : "this GTM has no steered name; see dns.zones[].steer");
+		if (wanted)
+			admin_failf(request, 400,
+				    "\"%.128s\" is not a steered name; see dns.zones[].steer",
+				    wanted);
+		else
+			admin_fail(request, 400,
+				   "this GTM has no steered name; see dns.zones[].steer");
 		return;
 	}
 	const struct steer_name_conf *name = &steer->names[index];

@@ -1,23 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/control/admin_failback.h"
 
-#include <stdio.h>
-
 #include "core/base/error.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/policy/active_passive.h"
-
-__attribute__((format(printf, 3, 4))) static void refuse_failback(struct admin_request *request,
-								  int status, const char *fmt, ...)
-{
-	char text[1024];
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
-	admin_fail(request, status, text);
-}
 
 static json_t *failback_name_json(const struct planner *planner, const struct steer_name_conf *name)
 {
@@ -54,18 +40,17 @@ static void fail_back(struct admin_request *request, struct gtm_control *control
 	const char *previous = conf->regions[active_passive_region(control->planner, service)].name;
 
 	if (region == NO_REGION || !(steer_name_regions(name) & region_bit(region))) {
-		refuse_failback(request, 400, "there is no such region in the `regions` of %s",
-				name->name);
+		admin_failf(request, 400, "there is no such region in the `regions` of %s",
+			    name->name);
 		return;
 	}
 	const char *obstacle = active_passive_obstacle(control->planner, service, region);
 	if (obstacle) {
-		refuse_failback(
-			request, 409,
-			"%s stays on %s, because %s is not ready: %s; fix that, or ignore its "
-			"health with `meridianctl override %s up --service %s`",
-			name->name, previous, conf->regions[region].name, obstacle,
-			conf->regions[region].name, name->service);
+		admin_failf(request, 409,
+			    "%s stays on %s, because %s is not ready: %s; fix that, or ignore its "
+			    "health with `meridianctl override %s up --service %s`",
+			    name->name, previous, conf->regions[region].name, obstacle,
+			    conf->regions[region].name, name->service);
 		return;
 	}
 	if (request->method == ADMIN_POST) {
@@ -87,16 +72,15 @@ static void on_failback_route(struct admin_request *request, void *arg)
 	if (request->method != ADMIN_POST && !name)
 		list_failback_names(request, control->planner);
 	else if (index == conf->n_names)
-		refuse_failback(
-			request, 404,
-			"\"%.253s\" is not a steered name; `meridianctl failback` lists the "
-			"names with `failback: manual`",
-			name ? name : "");
+		admin_failf(request, 404,
+			    "\"%.253s\" is not a steered name; `meridianctl failback` lists the "
+			    "names with `failback: manual`",
+			    name ? name : "");
 	else if (conf->names[index].failback == FAILBACK_AUTO)
-		refuse_failback(request, 400,
-				"%s fails back automatically, because it does not have `failback: "
-				"manual`; `meridianctl explain` shows why a region gets no clients",
-				conf->names[index].name);
+		admin_failf(request, 400,
+			    "%s fails back automatically, because it does not have `failback: "
+			    "manual`; `meridianctl explain` shows why a region gets no clients",
+			    conf->names[index].name);
 	else
 		fail_back(request, control, &conf->names[index]);
 }

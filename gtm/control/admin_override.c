@@ -270,11 +270,11 @@ static void on_override_route(struct admin_request *request, void *arg)
 	else if (request->method == ADMIN_POST)
 		error = set_override(request, control);
 	if (error) {
-		const char *endpoint = string_at(json_object_get(root, "endpoint"), "name");
-		char text[512];
-
-		snprintf(text, sizeof(text), "%s: %s", endpoint, error);
-		admin_fail(request, 400, json_object_size(root) ? text : error);
+		if (json_object_size(root))
+			admin_failf(request, 400, "%s: %s",
+				    string_at(json_object_get(root, "endpoint"), "name"), error);
+		else
+			admin_fail(request, 400, error);
 		return;
 	}
 	overrides_add_json(planner_overrides(control->planner), gtm_now(control).now, root);

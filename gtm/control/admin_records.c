@@ -58,14 +58,13 @@ static const struct zone *find_requested_zone(struct admin_request *request,
 	uint8_t wire[ZONE_MAX_NAME];
 	const struct span name = span_of(wire, text ? zone_name_from_text(text, wire) : 0);
 	const struct zone *zone = zone_set_exact((*routes->config)->zones, name);
-	char error[ERROR_TEXT];
 
-	if (zone)
-		return zone;
-	snprintf(error, sizeof(error), "this GTM has no zone \"%s\": see `meridianctl zone status`",
-		 text ? text : "");
-	admin_fail(request, text ? 404 : 400, text ? error : "the parameter `zone` is missing");
-	return NULL;
+	if (!text)
+		admin_fail(request, 400, "the parameter `zone` is missing");
+	else if (!zone)
+		admin_failf(request, 404,
+			    "this GTM has no zone \"%s\": see `meridianctl zone status`", text);
+	return zone;
 }
 
 /* Returns NULL after responding. */
@@ -74,15 +73,13 @@ static struct replica *find_requested_replica(struct admin_request *request,
 					      const struct zone *zone)
 {
 	struct replica *replica = replica_find(*routes->replicas, zone_name(zone));
-	char error[ERROR_TEXT];
 
-	if (replica)
-		return replica;
-	snprintf(error, sizeof(error),
-		 "the zone %s accepts no dynamic updates: add `update` to its configuration",
-		 (*routes->config)->gtm->dns.zones[zone_index(zone)].name);
-	admin_fail(request, 409, error);
-	return NULL;
+	if (!replica)
+		admin_failf(
+			request, 409,
+			"the zone %s accepts no dynamic updates: add `update` to its configuration",
+			(*routes->config)->gtm->dns.zones[zone_index(zone)].name);
+	return replica;
 }
 
 /* Returns false after responding. */
@@ -540,19 +537,17 @@ static void on_retransfer_route(struct admin_request *request, void *arg)
 {
 	const struct record_routes *routes = arg;
 	const struct zone *zone = find_requested_zone(request, routes);
-	char error[ERROR_TEXT];
 
 	if (!zone)
 		return;
-	if (zone_refresh_force(routes->secondary, zone_name(zone))) {
+	if (zone_refresh_force(routes->secondary, zone_name(zone)))
 		on_zones_route(request, arg);
-		return;
-	}
-	snprintf(error, sizeof(error),
-		 "%s is not a secondary zone, because it has no `primaries`: reload to read its "
-		 "file",
-		 (*routes->config)->gtm->dns.zones[zone_index(zone)].name);
-	admin_fail(request, 409, error);
+	else
+		admin_failf(request, 409,
+			    "%s is not a secondary zone, because it has no `primaries`: reload to "
+			    "read its "
+			    "file",
+			    (*routes->config)->gtm->dns.zones[zone_index(zone)].name);
 }
 
 int gtm_records_add_routes(struct admin *admin, struct record_routes *routes)

@@ -168,7 +168,3 @@ extern const struct feature_hooks gtm_feature_hooks;
 /* ---- reload.c ---- */
 
 extern const struct reload_program gtm_reload_program;
-
-#define gtm_drills_json(control)                                                                   \
-	drills_to_json(gtm_drills_registry((control)->drill), loop_now((control)->loop))
-#define gtm_targets_current(control) gtm_targets_served((control)->targets)

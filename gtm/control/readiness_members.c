@@ -3,8 +3,6 @@
  * readiness_members: checks the GTMs and edges that would take over, from their gossip and their
  * own problems.
  */
-#include <stdio.h>
-
 #include "cluster/model/partition.h"
 #include "cluster/records/config_record.h"
 #include "cluster/rollout/rollout_record.h"

@@ -135,7 +135,6 @@ static bool all_names_live(struct admin_request *request, const struct view *vie
 			   const char *names, bool are_regions)
 {
 	struct span rest = span_str(names), name;
-	char why[256];
 
 	while (rest.len && span_cut(&rest, ',', &name)) {
 		bool lives = false;
@@ -149,10 +148,9 @@ static bool all_names_live(struct admin_request *request, const struct view *vie
 		}
 		if (lives)
 			continue;
-		snprintf(why, sizeof(why), "no live member %s \"%.*s\": see `meridianctl status`",
-			 are_regions ? "is in the region" : "is named",
-			 (int)MIN(name.len, (size_t)VIEW_NAME_MAX), (const char *)name.at);
-		admin_fail(request, 404, why);
+		admin_failf(request, 404, "no live member %s \"%.*s\": see `meridianctl status`",
+			    are_regions ? "is in the region" : "is named",
+			    (int)MIN(name.len, (size_t)VIEW_NAME_MAX), (const char *)name.at);
 		return false;
 	}
 	return true;

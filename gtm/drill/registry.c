@@ -369,8 +369,6 @@ void drills_restore(struct drill_registry *registry, struct span record, struct 
 
 /* Only taking a lease needs drills.allow, so that any GTM can stop a drill. */
 
-enum { MESSAGE_BYTES = 512 };
-
 static const char *drills_param(const struct drills_request *req, const char *key)
 {
 	return admin_query(req->request, key);
@@ -379,18 +377,17 @@ static const char *drills_param(const struct drills_request *req, const char *ke
 static void refuse_lease(const struct drills_request *req)
 {
 	const struct drill_lease *other = drills_running(req->registry, req->moment.now);
-	char why[MESSAGE_BYTES];
 
 	if (other)
-		snprintf(why, sizeof(why),
-			 "another drill is running: %s (owner: %s, GTM: %s); wait for it or abort "
-			 "it",
-			 other->texts[DRILL_NAME], other->texts[DRILL_OWNER],
-			 other->texts[DRILL_GTM]);
+		admin_failf(
+			req->request, 409,
+			"another drill is running: %s (owner: %s, GTM: %s); wait for it or abort "
+			"it",
+			other->texts[DRILL_NAME], other->texts[DRILL_OWNER],
+			other->texts[DRILL_GTM]);
 	else
-		snprintf(why, sizeof(why), "an incident is open: %s",
-			 req->registry->incident.reason);
-	admin_fail(req->request, 409, why);
+		admin_failf(req->request, 409, "an incident is open: %s",
+			    req->registry->incident.reason);
 }
 
 static void serve_lease_take(const struct drills_request *req)
@@ -418,15 +415,16 @@ static void serve_lease_take(const struct drills_request *req)
 static void serve_lease_renew(const struct drills_request *req)
 {
 	struct drill_lease *drill = drills_find(req->registry, drills_param(req, "id"));
-	char why[MESSAGE_BYTES] = "this GTM did not grant that lease, or has restarted since";
 
 	req->request->skips_audit = true;
 	if (drill && drill_renew(drill, drills_param(req, "phase"), req->moment.now))
 		return;
 	if (drill && drill->ended_at_ms)
-		snprintf(why, sizeof(why), "the drill has ended (%s): %s",
-			 drill->texts[DRILL_OUTCOME], drill->texts[DRILL_REASON]);
-	admin_fail(req->request, 409, why);
+		admin_failf(req->request, 409, "the drill has ended (%s): %s",
+			    drill->texts[DRILL_OUTCOME], drill->texts[DRILL_REASON]);
+	else
+		admin_fail(req->request, 409,
+			   "this GTM did not grant that lease, or has restarted since");
 }
 
 /* The first outcome is final, so a drill that was aborted meanwhile has not passed. */

@@ -236,10 +236,9 @@ enum {
 	LOCK_RETRY_MS = 1,
 };
 
-static const struct state_file journal_file = { .format = &format_plain,
-						.mode = 0600,
-						.no_retry = true,
-						.is_shared = true };
+static const struct state_file journal_file = {
+	.format = &format_plain, .mode = 0600, .no_retry = true, .is_shared = true
+};
 
 struct dynamic_journal {
 	char dir[SMALL_FILE_PATH_MAX], path[SMALL_FILE_PATH_MAX];

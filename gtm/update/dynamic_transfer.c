@@ -388,10 +388,9 @@ struct fork_sides {
 static int save_lost_updates(struct dynamic_transfer *transfer, const struct fork_sides *sides,
 			     const char *journal_path, struct dynamic_loss *ret_loss)
 {
-	static const struct state_file script_file = { .format = &format_plain,
-						       .mode = 0600,
-						       .no_retry = true,
-						       .is_shared = true };
+	static const struct state_file script_file = {
+		.format = &format_plain, .mode = 0600, .no_retry = true, .is_shared = true
+	};
 	const struct dynamic_version *version = dynamic_records_version(sides->local);
 	const struct dynamic_term *term = dynamic_version_term(version);
 	CLEANUP(buf_fini) struct buf script = { 0 };
