@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An override that a GTM has acknowledged survives a binary upgrade that had already begun."""
+"""An override or incident that a GTM has acknowledged survives a binary upgrade that had already begun."""
 import concurrent.futures
 import os
 import socket
 
 import pytest
+
+from conductor import ask
 
 
 def relay(source: socket.socket, target: socket.socket) -> None:
@@ -44,6 +46,7 @@ def test_an_override_during_an_upgrade_is_kept_or_refused(empty_cluster, takeove
             relay(to_new, to_old)
             assert to_old.recv(1, socket.MSG_PEEK)  # the old process knows of its successor
             refusal = cluster.override("gtm-1", "us-east", "down", status=1)
+            ask(cluster, "gtm-1", "POST", "/drill", do="open-incident", reason="INC-212")
             relay(to_old, to_new)
             relay(to_new, to_old)
         started.result()
@@ -51,3 +54,4 @@ def test_an_override_during_an_upgrade_is_kept_or_refused(empty_cluster, takeove
     assert old.wait(30) == 0
     listed = cluster.override("gtm-1")
     assert "eu-west" in listed and "us-east" not in listed
+    assert ask(cluster, "gtm-1", "GET", "/drill")["incident"]["reason"] == "INC-212"
