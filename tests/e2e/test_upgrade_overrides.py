@@ -39,15 +39,16 @@ def test_an_override_during_an_upgrade_is_kept_or_refused(empty_cluster, takeove
     listener.listen()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         started = pool.submit(gtm.start)
-        with listener.accept()[0] as to_new:  # the new process has read its files
+        with listener.accept()[0] as to_new:
             to_new.settimeout(60)
             cluster.override("gtm-1", "eu-west", "down")
             to_old.connect(f"{path}2")
             relay(to_new, to_old)
             assert to_old.recv(1, socket.MSG_PEEK)  # the old process knows of its successor
             refusal = cluster.override("gtm-1", "us-east", "down", status=1)
-            ask(cluster, "gtm-1", "POST", "/drill", do="open-incident", reason="INC-212")
             relay(to_old, to_new)
+            assert to_new.recv(1, socket.MSG_PEEK)  # the new process has read its files
+            ask(cluster, "gtm-1", "POST", "/drill", do="open-incident", reason="INC-212")
             relay(to_new, to_old)
         started.result()
     assert "a binary upgrade is in progress" in refusal
