@@ -128,16 +128,10 @@ static int collect_files_at(struct collector *collector, const char *gtm)
 	return status;
 }
 
-static int compare_backup_sources(const void *a, const void *b)
-{
-	return strcmp(string_at(*(json_t *const *)a, "name"),
-		      string_at(*(json_t *const *)b, "name"));
-}
-
 int collect_files(struct collector *collector)
 {
 	CLEANUP(json_drop)
-	json_t *members = list_sorted(collector->members, compare_backup_sources);
+	json_t *members = list_sorted(collector->members, json_compare_name);
 	struct buf *archive = &collector->backup->archive;
 
 	JSON_EACH (member, members) {
