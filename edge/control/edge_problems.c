@@ -1,58 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * edge_problems: it runs every few seconds, so only a pool with a fault is converted to JSON.
+ * edge_problems: it runs every few seconds, and reads only state that the edge already has.
  */
 #include "edge/control/edge_problems.h"
 
 #include "cluster/channel/limit_channel.h"
 #include "daemon/problems/expiry.h"
 #include "daemon/problems/metric_rules.h"
-#include "daemon/problems/proxy_problems.h"
 #include "edge/acme/manager.h"
+#include "edge/balance/pool_problems.h"
 #include "edge/control/control_priv.h"
 #include "edge/http/edge_metrics_list.h"
-
-/* Only a request that succeeds resets the count, and an idle origin gets none. */
-static bool has_failed_lately(const struct origin_stats *stats)
-{
-	enum { LISTED_MS = 10 * 60 * 1000 };
-	const mono_t failed_at = { atomic_load(&stats->failed_at_ns) };
-
-	return atomic_load(&stats->n_failed_in_a_row) >= ORIGIN_MIN_REPORTED_FAILURES &&
-	       mono_diff_ms(mono_read(), failed_at) < LISTED_MS;
-}
 
 static void edge_problems_report_pool(const struct edge_control *control, size_t number,
 				      struct problem_list *list)
 {
-	const struct origin_pool_info *pool = &control->env.origins->pools[number];
 	const struct discover *discover = origin_watch_discover(control->env.watch, number);
-	bool has_fault = pool->panics || pool->n_servers_unresolved || pool->n_origins == 0 ||
-			 (discover && discover_report(discover).error[0]);
 
-	for (size_t i = 0; i < pool->n_origins; i++) {
-		const struct origin_info *origin = &pool->origins[i];
-
-		if (origin->state == ORIGIN_DOWN || origin->ejection != ORIGIN_ACTIVE ||
-		    origin->draining)
-			has_fault = true;
-		else if (!pool->checked && origin->stats && has_failed_lately(origin->stats))
-			proxy_problems_add_failing_origin(list, pool->name, origin->server);
-	}
-	if (!has_fault)
-		return;
-	CLEANUP(json_drop) json_t *json = edge_pool_json(control, number);
-	proxy_problems_add_pool(list, json);
+	pool_problems_report(&control->env.origins->pools[number], control->ejector,
+			     discover ? discover_report(discover).error : "", list);
 }
 
 static void edge_problems_report_certificates(const struct edge_control *control,
 					      struct problem_list *list)
 {
 	const struct edge_certs *certs = control->loader.served;
-	CLEANUP(json_drop) json_t *acme = control->acme ? acme_manager_json(control->acme) : NULL;
 	int64_t now_s = loop_wall_s(control->env.loop);
 
-	proxy_problems_add_acme(list, acme);
+	if (control->acme)
+		acme_manager_report_problems(control->acme, list);
 	for (size_t i = 0; certs && i < certs->n_sets; i++) {
 		for (size_t k = 0; certs->sets[i] && k < cert_set_count(certs->sets[i]); k++)
 			expiry_report_tls(list, cert_set_at(certs->sets[i], k), "a listener",
@@ -66,7 +42,7 @@ static void edge_problems_report_impact(struct edge_control *control, const char
 					struct problem_list *list)
 {
 	static const struct {
-		const char *kind, *text;
+		const char *kind, *text, *status;
 	} failures[N_FAILURE_KINDS] = {
 		[FAILURE_ERROR] = { "errors", "More than 5% of the responses are 5xx errors: see "
 					      "meridianctl tail --status failed, and meridianctl "
@@ -77,17 +53,22 @@ static void edge_problems_report_impact(struct edge_control *control, const char
 		[FAILURE_LATE] = { "slow",
 				   "Origins answer much later than usual, or clients give "
 				   "up waiting: see meridianctl tail --status slow,failed" },
-		[FAILURE_REFUSED] = { "errors", "Origins answer 4xx to requests that usually "
-						"succeed: see meridianctl tail --status 4xx" },
+		[FAILURE_REFUSED] = { "errors",
+				      "Origins answer 4xx to requests that usually "
+				      "succeed: see meridianctl tail --status 4xx",
+				      "4xx" },
 	};
 
 	for (enum failure_kind i = 0; i < N_FAILURE_KINDS; i++) {
 		enum impact impact = outcome_windows_impact(&control->outcomes.windows, service, i);
 
 		if (impact != IMPACT_NONE)
-			problem_add(list,
-				    impact == IMPACT_CRITICAL ? PROBLEM_CRITICAL : PROBLEM_WARNING,
-				    failures[i].kind, "Service %s: %s", service, failures[i].text);
+			problem_add_scoped(
+				list,
+				(struct problem_scope){ .service = service,
+							.status = failures[i].status },
+				impact == IMPACT_CRITICAL ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+				failures[i].kind, "Service %s: %s", service, failures[i].text);
 	}
 }
 
@@ -130,7 +111,11 @@ void edge_problems_report(struct problem_list *list, void *arg)
 		const struct service_report report = edge_origin_report(control, i);
 
 		edge_problems_report_impact(control, report.name, list);
-		proxy_problems_add_service(list, report.name, health_state_name(report.health));
+		if (report.health == HEALTH_DOWN || report.health == HEALTH_DEGRADED)
+			problem_add(list, PROBLEM_WARNING, "service",
+				    "Edge {member} reports service %s as %s: see meridianctl pool "
+				    "list{at}",
+				    report.name, health_state_name(report.health));
 	}
 	for (size_t i = 0; i < control->env.origins->n_pools; i++)
 		edge_problems_report_pool(control, i, list);

@@ -260,8 +260,7 @@ static void primary_report_silent(const struct primary_publish *publish,
 		const struct check_report report =
 			primary_checks_report(&publish->checks, conf, pool->origins[i].id);
 
-		if (report.down_reason[0] &&
-		    !span_starts(span_str(report.down_reason), SPAN_LIT("status "))) {
+		if (report.down_reason[0] && !report.down_has_response) {
 			problem_add(list, PROBLEM_WARNING, "primary",
 				    "Service %s: origin %s in pool %s is unreachable, or does not "
 				    "answer %s in time",
