@@ -7,7 +7,6 @@
 #include "core/base/error.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/control/control_priv.h"
-#include "edge/control/edge_problems.h"
 
 enum { MAX_EDIT_BYTES = 16 * 1024 };
 
@@ -108,7 +107,7 @@ static json_t *removed_origins_json(const struct edge_control *control, size_t n
 	return removed;
 }
 
-json_t *edge_pool_json(const struct edge_control *control, size_t number)
+static json_t *edge_pool_json(const struct edge_control *control, size_t number)
 {
 	const struct origin_pool_info *pool = &control->env.origins->pools[number];
 	const struct wait_queue_shared *queue = control->env.config->pool_queues[number];
