@@ -38,48 +38,6 @@ bool swim_message_piece(const struct swim_message *message, struct swim_piece_cu
 	return rest->next_claim < message->n_claims || rest->next_fact < message->n_facts;
 }
 
-const char *swim_kind_name(enum swim_kind kind)
-{
-	switch (kind) {
-	case SWIM_PING:
-		return "ping";
-	case SWIM_PING_REQ:
-		return "ping_req";
-	case SWIM_ACK:
-		return "ack";
-	case SWIM_NACK:
-		return "nack";
-	case SWIM_GOSSIP:
-		return "gossip";
-	case SWIM_SYNC_OPEN:
-		return "sync_open";
-	case SWIM_SYNC_DATA:
-		return "sync_data";
-	case SWIM_REDIRECT:
-		return "refer";
-	case SWIM_LOAD:
-		return "load";
-	case SWIM_TOTAL:
-		return "total";
-	}
-	UNREACHABLE();
-}
-
-const char *swim_claim_kind_name(enum swim_claim_kind kind)
-{
-	switch (kind) {
-	case SWIM_ALIVE:
-		return "alive";
-	case SWIM_SUSPECT:
-		return "suspect";
-	case SWIM_DEAD:
-		return "dead";
-	case SWIM_LEFT:
-		return "left";
-	}
-	UNREACHABLE();
-}
-
 size_t swim_claim_bytes(const struct swim_claim *claim)
 {
 	switch (claim->kind) {

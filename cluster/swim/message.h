@@ -139,6 +139,3 @@ size_t claim_signed_bytes(const struct swim_claim *claim, uint32_t group,
 			  uint8_t at[SWIM_SIGNED_CLAIM_MAX]);
 size_t fact_signed_bytes(const struct swim_fact *fact, uint32_t group,
 			 uint8_t at[SWIM_SIGNED_FACT_MAX]);
-
-const char *swim_kind_name(enum swim_kind kind);
-const char *swim_claim_kind_name(enum swim_claim_kind kind);

@@ -17,19 +17,6 @@ enum {
 	LAG_MARGIN_FACTOR = 16,
 };
 
-/* clang-format off */
-static const char *const counter_labels[] = {
-#define X(name, word, help) [SWIM_N_##name] = (word),
-#include "cluster/swim/counters.def"
-#undef X
-};
-static const char *const counter_helps[] = {
-#define X(name, word, help) [SWIM_N_##name] = (help),
-#include "cluster/swim/counters.def"
-#undef X
-};
-/* clang-format on */
-
 static void swim_drop(struct swim **swim)
 {
 	swim_free(*swim);
@@ -322,16 +309,6 @@ bool swim_is_settled(const struct swim *swim)
 uint64_t swim_counter(const struct swim *swim, enum swim_counter counter)
 {
 	return swim->counters[counter];
-}
-
-const char *swim_counter_label(enum swim_counter counter)
-{
-	return counter_labels[counter];
-}
-
-const char *swim_counter_help(enum swim_counter counter)
-{
-	return counter_helps[counter];
 }
 
 uint32_t swim_awareness(const struct swim *swim)

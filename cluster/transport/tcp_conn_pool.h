@@ -18,7 +18,6 @@ enum {
 	TCP_MAX_CONNS = 1024,
 	TCP_MAX_UNVERIFIED = 64, /* accepted, but not yet authenticated */
 	TCP_MAX_WATCHED = 16,
-	TCP_TICK_MS = 50,
 };
 
 enum tcp_loss {
@@ -71,5 +70,5 @@ void tcp_set_watched(struct cluster_tcp *tcp, const struct tcp_watch *peers, siz
 void tcp_forget(struct cluster_tcp *tcp, const struct member_id *member);
 /* True closes all connections without callbacks, and watches none until a call with false. */
 void tcp_set_offline(struct cluster_tcp *tcp, bool is_offline);
-/* Connects to watched members, rekeys, and closes idle connections. Call every TCP_TICK_MS. */
+/* Connects to watched members, rekeys, and closes idle connections. Call every 50 ms. */
 void tcp_tick(struct cluster_tcp *tcp);

@@ -129,13 +129,6 @@ static void pieces_have_all_and_part_no_member_from_its_death(void **state)
 	assert_false(swim_message_piece(&whole, &rest, &piece)); /* one, without riders */
 }
 
-static void names_are_said(void **state)
-{
-	(void)state;
-	assert_string_equal(swim_kind_name(SWIM_SYNC_DATA), "sync_data");
-	assert_string_equal(swim_claim_kind_name(SWIM_SUSPECT), "suspect");
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -145,7 +138,6 @@ int main(void)
 		cmocka_unit_test(every_signed_field_changes_the_signed_bytes),
 		cmocka_unit_test(signed_bytes_never_change),
 		cmocka_unit_test(pieces_have_all_and_part_no_member_from_its_death),
-		cmocka_unit_test(names_are_said),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -77,15 +77,6 @@ static void newcomers_are_reported_once(void **state)
 	core_free(&core);
 }
 
-static void counters_have_words(void **state)
-{
-	(void)state;
-	for (size_t i = 0; i < SWIM_N_COUNTERS; i++) {
-		assert_non_null(swim_counter_label((enum swim_counter)i));
-		assert_non_null(swim_counter_help((enum swim_counter)i));
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -94,7 +85,6 @@ int main(void)
 		cmocka_unit_test(who_is_short_of_time_is_patient_for_a_while),
 		cmocka_unit_test(our_own_voice_is_not_heard),
 		cmocka_unit_test(newcomers_are_reported_once),
-		cmocka_unit_test(counters_have_words),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
