@@ -304,11 +304,6 @@ bool addr_shares_socket(const struct addr *a, const struct addr *b)
 	return addr_eq(a, b);
 }
 
-static struct prefix prefix_none(void)
-{
-	return (struct prefix){ 0 };
-}
-
 struct prefix prefix_cut(struct prefix prefix, uint8_t bits)
 {
 	bits = (uint8_t)MIN(bits, prefix.len * 8);
@@ -325,7 +320,7 @@ struct prefix prefix_cut(struct prefix prefix, uint8_t bits)
 struct prefix prefix_of(const struct addr *addr, uint8_t bits)
 {
 	struct span ip = addr_ip(addr);
-	struct prefix prefix = prefix_none();
+	struct prefix prefix = { 0 };
 
 	if (ip.len == 0)
 		return prefix;

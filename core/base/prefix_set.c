@@ -101,8 +101,3 @@ bool prefix_set_has(const struct prefix_set *set, const struct addr *addr)
 	}
 	return set->bits[at] == 0 || (set->from[at] ^ number) >> (NUMBER_BITS - set->bits[at]) == 0;
 }
-
-size_t prefix_set_count(const struct prefix_set *set)
-{
-	return set->n;
-}

@@ -14,4 +14,3 @@ int prefix_set_new(const struct prefix *prefixes, size_t n, struct prefix_set **
 void prefix_set_free(struct prefix_set *set); /* NULL is fine */
 /* An IPv4-mapped address counts as IPv4. A unix address never matches. */
 bool prefix_set_has(const struct prefix_set *set, const struct addr *addr);
-size_t prefix_set_count(const struct prefix_set *set); /* without covered prefixes */

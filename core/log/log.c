@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <math.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -226,14 +225,6 @@ static void line_add_text(struct log_line *line, struct span value)
 	line->len = before + url_redact(line->at + before, line->len - before, false);
 }
 
-static void line_add_real(struct log_line *line, double value)
-{
-	if (line->json && !isfinite(value))
-		line_add_str(line, "null");
-	else
-		line_printf(line, "%.9g", value);
-}
-
 static void line_add_addr(struct log_line *line, const struct addr *addr)
 {
 	char text[ADDR_TEXT_MAX];
@@ -269,9 +260,6 @@ static void line_add_value(struct log_line *line, const struct log_field *field)
 		return;
 	case LOG_FIELD_UINT:
 		line_printf(line, "%" PRIu64, field->u);
-		return;
-	case LOG_FIELD_REAL:
-		line_add_real(line, field->real);
 		return;
 	case LOG_FIELD_BOOL:
 		line_add_str(line, field->flag ? "true" : "false");

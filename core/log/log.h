@@ -53,7 +53,6 @@ enum log_field_type {
 	LOG_FIELD_SPAN,
 	LOG_FIELD_INT,
 	LOG_FIELD_UINT,
-	LOG_FIELD_REAL,
 	LOG_FIELD_BOOL,
 	LOG_FIELD_ADDR,
 	LOG_FIELD_CLIENT,
@@ -68,7 +67,6 @@ struct log_field {
 		struct span span;
 		int64_t i;
 		uint64_t u;
-		double real;
 		bool flag;
 		const struct addr *addr;
 	};
@@ -89,10 +87,6 @@ static inline struct log_field kv_int(const char *key, int64_t value)
 static inline struct log_field kv_uint(const char *key, uint64_t value)
 {
 	return (struct log_field){ .key = key, .type = LOG_FIELD_UINT, .u = value };
-}
-static inline struct log_field kv_real(const char *key, double value)
-{
-	return (struct log_field){ .key = key, .type = LOG_FIELD_REAL, .real = value };
 }
 static inline struct log_field kv_bool(const char *key, bool value)
 {

@@ -475,7 +475,6 @@ static void on_http_call_finished(void *arg)
 {
 	struct http_client *client = OBJ_CAST(struct http_client, arg, HTTP_CLIENT_KIND);
 	struct http_call *call = TAILQ_FIRST(&client->finished);
-	curl_off_t elapsed_us = 0;
 
 	if (!call)
 		return; /* it was cancelled */
@@ -486,11 +485,9 @@ static void on_http_call_finished(void *arg)
 	if (response.r == -EMSGSIZE)
 		response.error = "the body is longer than allowed";
 	curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &response.status);
-	curl_easy_getinfo(call->easy, CURLINFO_TOTAL_TIME_T, &elapsed_us);
 	if (call->code == CURLE_COULDNT_CONNECT)
 		curl_easy_getinfo(call->easy, CURLINFO_OS_ERRNO, &response.connect_errno);
 	response.is_local_error = http_call_is_local_error(call);
-	response.elapsed_us = (uint64_t)elapsed_us;
 	response.cert_expiry_s = http_call_cert_expiry_s(call);
 	char values[HTTP_CALL_MAX_HEADERS][HTTP_CALL_HEADER_TEXT];
 	for (size_t i = 0; i < HTTP_CALL_MAX_HEADERS; i++)

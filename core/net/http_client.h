@@ -72,7 +72,6 @@ struct http_call_response {
 	struct span body; /* this and the headers are valid during the callback */
 	const char *headers[HTTP_CALL_MAX_HEADERS]; /* truncated if long; NULL: absent */
 	int64_t cert_expiry_s;                      /* 0: not requested or not seen */
-	uint64_t elapsed_us;
 };
 typedef void (*http_call_fn)(const struct http_call_response *response, void *arg);
 

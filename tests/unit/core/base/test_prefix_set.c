@@ -43,7 +43,6 @@ static void families_are_apart(void **state)
 	struct prefix_set *set;
 
 	assert_int_equal(prefix_set_new(prefixes, 5, &set), 0);
-	assert_int_equal(prefix_set_count(set), 4);
 	assert_true(has(set, "10.0.0.0") && has(set, "10.255.255.255") && has(set, "10.1.2.3"));
 	assert_false(has(set, "9.255.255.255") || has(set, "11.0.0.0") || has(set, "0.0.0.0"));
 	assert_true(has(set, "192.0.2.255") && has(set, "255.255.255.255"));

@@ -12,7 +12,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <math.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -94,11 +93,11 @@ static void text_line_has_time_level_event_and_fields(void **state)
 	open_file(LOG_FORMAT_TEXT, LOG_LEVEL_INFO);
 	assert_true(addr_parse(SPAN_LIT("[2001:db8::1]:443"), &addr));
 	LOG_WARN("origin.down", kv_str("pool", "app"), kv_addr("origin", &addr), kv_int("i", -5),
-		 kv_uint("u", UINT64_MAX), kv_real("share", 0.25), kv_bool("yes", true),
-		 kv_err(-ENOENT), kv_str("none", NULL), kv_span("span", SPAN_LIT("x")));
+		 kv_uint("u", UINT64_MAX), kv_bool("yes", true), kv_err(-ENOENT),
+		 kv_str("none", NULL), kv_span("span", SPAN_LIT("x")));
 	assert_string_equal(behind_time(read_file(path)),
 			    "warn origin.down pool=app origin=[2001:db8::1]:443 i=-5 "
-			    "u=18446744073709551615 share=0.25 yes=true "
+			    "u=18446744073709551615 yes=true "
 			    "error=\"No such file or directory\" none=- span=x "
 			    "msg=\"an origin failed its health checks and is marked down: No such "
 			    "file or directory; "
@@ -165,15 +164,14 @@ static void every_byte_gives_a_right_json_line(void **state)
 	open_file(LOG_FORMAT_JSON, LOG_LEVEL_INFO);
 	for (size_t i = 0; i < sizeof(all); i++)
 		all[i] = (char)(i % 256);
-	LOG_WARN("origin.down", kv_str("pool", "a \"b\"\n"), kv_int("n", -1), kv_real("r", NAN),
-		 kv_bool("no", false), kv_str("none", NULL), kv_span("all", span_of(all, 512)));
+	LOG_WARN("origin.down", kv_str("pool", "a \"b\"\n"), kv_int("n", -1), kv_bool("no", false),
+		 kv_str("none", NULL), kv_span("all", span_of(all, 512)));
 	json_t *line = json_loads(read_file(path), JSON_ALLOW_NUL, NULL);
 	assert_non_null(line);
 	assert_string_equal(json_string_value(json_object_get(line, "level")), "warn");
 	assert_string_equal(json_string_value(json_object_get(line, "event")), "origin.down");
 	assert_string_equal(json_string_value(json_object_get(line, "pool")), "a \"b\"\n");
 	assert_int_equal(json_integer_value(json_object_get(line, "n")), -1);
-	assert_true(json_is_null(json_object_get(line, "r")));
 	assert_true(json_is_false(json_object_get(line, "no")));
 	assert_true(json_is_null(json_object_get(line, "none")));
 	assert_true(json_is_string(json_object_get(line, "ts")));
