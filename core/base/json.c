@@ -7,35 +7,14 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/plain_text.h"
 
 enum { MAX_LEVELS = 64, MIN_MEMORY_BYTES = 160 << 20, MEMORY_PER_BYTE = 20 };
-
-/* The length of the first UTF-8 character, or 0 if it is invalid (RFC 3629: overlong, a surrogate,
- * or past U+10FFFF). */
-static size_t json_utf8_len(struct span s)
-{
-	uint8_t first = s.at[0];
-	size_t len = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-
-	if (len == 1)
-		return 1;
-	if (first < 0xc2 || first > 0xf4 || s.len < len)
-		return 0;
-	for (size_t i = 1; i < len; i++) {
-		if ((s.at[i] & 0xc0) != 0x80)
-			return 0;
-	}
-	uint8_t second = s.at[1];
-	if ((first == 0xe0 && second < 0xa0) || (first == 0xed && second > 0x9f) ||
-	    (first == 0xf0 && second < 0x90) || (first == 0xf4 && second > 0x8f))
-		return 0;
-	return len;
-}
 
 static void escape_into(struct buf *out, struct span value)
 {
 	while (value.len) {
-		size_t len = json_utf8_len(value);
+		size_t len = utf8_char_len(value);
 		if (len)
 			buf_add(out, span_first(value, len));
 		else

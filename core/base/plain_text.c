@@ -38,3 +38,23 @@ const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX])
 		snprintf(text, DURATION_TEXT_MAX, "%lld%c", count, units[i].letter);
 	return text;
 }
+
+size_t utf8_char_len(struct span s)
+{
+	uint8_t first = s.at[0];
+	size_t len = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+
+	if (len == 1)
+		return 1;
+	if (first < 0xc2 || first > 0xf4 || s.len < len)
+		return 0;
+	for (size_t i = 1; i < len; i++) {
+		if ((s.at[i] & 0xc0) != 0x80)
+			return 0;
+	}
+	uint8_t second = s.at[1];
+	if ((first == 0xe0 && second < 0xa0) || (first == 0xed && second > 0x9f) ||
+	    (first == 0xf0 && second < 0x90) || (first == 0xf4 && second > 0x8f))
+		return 0;
+	return len;
+}

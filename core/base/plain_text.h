@@ -13,3 +13,7 @@ const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX]);
 /* Appends text, replacing bytes that are not printable ASCII with '?'. */
 void text_add_plain(struct buf *out, const char *text);
 void text_add_after(struct buf *out, const char *prefix, const char *text); /* prefix: unfiltered */
+
+/* The length of the first UTF-8 character of a non-empty span, or 0 if it is invalid (RFC 3629:
+ * overlong, a surrogate, or past U+10FFFF). Async-signal-safe. */
+size_t utf8_char_len(struct span s);

@@ -24,6 +24,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/base/plain_text.h"
 #include "core/base/signal_text.h"
 #include "core/base/url_redact.h"
 #include "core/base/version.h"
@@ -123,24 +124,12 @@ __attribute__((format(printf, 2, 3))) static void line_printf(struct log_line *l
 	log_line_add(line, text, (size_t)len);
 }
 
-/* The length of the first UTF-8 sequence, or 0 if it is invalid. C1 controls count as invalid,
- * because they can control a terminal. */
+/* As utf8_char_len(), but C1 controls count as invalid, because they can control a terminal. */
 static size_t printable_utf8_len(struct span s)
 {
-	uint8_t first = s.at[0];
-	size_t len = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+	size_t len = utf8_char_len(s);
 
-	if (len == 0 || len > s.len || first > 0xf4)
-		return 0;
-	for (size_t i = 1; i < len; i++) {
-		if ((s.at[i] & 0xc0) != 0x80)
-			return 0;
-	}
-	bool is_c1 = first == 0xc2 && s.at[1] < 0xa0;
-	bool is_overlong = (first == 0xe0 && s.at[1] < 0xa0) || (first == 0xf0 && s.at[1] < 0x90);
-	bool is_surrogate = first == 0xed && s.at[1] >= 0xa0;
-	bool is_past_end = first == 0xf4 && s.at[1] >= 0x90;
-	return is_c1 || is_overlong || is_surrogate || is_past_end ? 0 : len;
+	return len == 2 && s.at[0] == 0xc2 && s.at[1] < 0xa0 ? 0 : len;
 }
 
 static void line_add_escape(struct log_line *line, uint8_t byte)
