@@ -283,27 +283,10 @@ void crypto_wipe(void *at, size_t len)
 	OPENSSL_cleanse(at, len);
 }
 
-/* Generates a raw key pair of EVP_PKEY_ED25519 or EVP_PKEY_X25519. ret_public may be NULL. */
-static int key_pair_generate(int type, uint8_t *ret_private, uint8_t *ret_public)
-{
-	CLEANUP(pkey_ctx_drop) EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_id(type, NULL);
-	CLEANUP(pkey_drop) EVP_PKEY *pkey = NULL;
-	size_t private_len = CRYPTO_KEY_BYTES, public_len = CRYPTO_KEY_BYTES;
-
-	if (!ctx || EVP_PKEY_keygen_init(ctx) != 1 || EVP_PKEY_keygen(ctx, &pkey) != 1)
-		return err_new(-EIO);
-	if (EVP_PKEY_get_raw_private_key(pkey, ret_private, &private_len) != 1 ||
-	    private_len != CRYPTO_KEY_BYTES)
-		return err_new(-EIO);
-	if (ret_public && (EVP_PKEY_get_raw_public_key(pkey, ret_public, &public_len) != 1 ||
-			   public_len != CRYPTO_KEY_BYTES))
-		return err_new(-EIO);
-	return 0;
-}
-
+/* Any 32 random bytes are a private key (RFC 8032 5.1.5). */
 int sign_key_generate(uint8_t ret_seed[CRYPTO_KEY_BYTES])
 {
-	return key_pair_generate(EVP_PKEY_ED25519, ret_seed, NULL);
+	return err_pass(crypto_random(ret_seed, CRYPTO_KEY_BYTES));
 }
 
 int sign_key_new(const uint8_t seed[CRYPTO_KEY_BYTES], struct sign_key **ret_key)
@@ -395,7 +378,12 @@ bool crypto_verify(const struct verify_key *key, struct span bytes, struct span 
 
 int x25519_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CRYPTO_KEY_BYTES])
 {
-	return key_pair_generate(EVP_PKEY_X25519, ret_private, ret_public);
+	CLEANUP(pkey_drop) EVP_PKEY *pkey = EVP_PKEY_Q_keygen(NULL, NULL, "X25519");
+	size_t len = CRYPTO_KEY_BYTES;
+
+	if (!pkey || EVP_PKEY_get_raw_private_key(pkey, ret_private, &len) != 1)
+		return err_new(-EIO);
+	return EVP_PKEY_get_raw_public_key(pkey, ret_public, &len) == 1 ? 0 : err_new(-EIO);
 }
 
 /* A public key of small order gives an all-zero secret. OpenSSL rejects it (RFC 7748 6.1). */

@@ -203,6 +203,14 @@ static int socket_tune(int fd, const struct sock_request *request)
 	return 0;
 }
 
+int sock_option_get(int fd, int level, int name)
+{
+	int value = 0;
+	socklen_t len = sizeof(value);
+
+	return getsockopt(fd, level, name, &value, &len) == 0 ? value : 0;
+}
+
 static bool is_v6_only(int fd)
 {
 	int value = 1;

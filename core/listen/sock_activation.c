@@ -55,26 +55,18 @@ void sock_activated_warn_unused(const struct sock_registry *registry)
 						  "the configuration"));
 }
 
-static int activated_get_option(int fd, int level, int name)
-{
-	int value = 0;
-	socklen_t len = sizeof(value);
-
-	return getsockopt(fd, level, name, &value, &len) == 0 ? value : 0;
-}
-
 /* Returns NULL, or advice if the socket is unusable. */
 static const char *activated_desc_read(int fd, struct sock_desc *desc)
 {
-	int type = activated_get_option(fd, SOL_SOCKET, SO_TYPE);
+	int type = sock_option_get(fd, SOL_SOCKET, SO_TYPE);
 
 	if ((type != SOCK_STREAM && type != SOCK_DGRAM) || sock_bound_read(fd, &desc->bound) < 0 ||
 	    !desc->bound.len)
 		return "use ListenStream= or ListenDatagram=, with an address or a path";
-	if (type == SOCK_STREAM && !activated_get_option(fd, SOL_SOCKET, SO_ACCEPTCONN))
+	if (type == SOCK_STREAM && !sock_option_get(fd, SOL_SOCKET, SO_ACCEPTCONN))
 		return "the socket is not a listening socket: set Accept=no";
 	if (desc->bound.any.sa_family == AF_INET6 &&
-	    !activated_get_option(fd, IPPROTO_IPV6, IPV6_V6ONLY))
+	    !sock_option_get(fd, IPPROTO_IPV6, IPV6_V6ONLY))
 		return "set BindIPv6Only=ipv6-only, and give IPv4 a line of its own";
 	desc->type = type == SOCK_STREAM ? SOCK_TYPE_STREAM : SOCK_TYPE_DATAGRAM;
 	desc->requested = desc->bound;

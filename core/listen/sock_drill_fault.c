@@ -31,14 +31,6 @@ static int loss_filter_set(int fd, uint32_t pct)
 	return r == 0 || errno == ENOENT ? 0 : err_new(-errno);
 }
 
-static int fault_get_option(int fd, int name)
-{
-	int value = 0;
-	socklen_t len = sizeof(value);
-
-	return getsockopt(fd, SOL_SOCKET, name, &value, &len) == 0 ? value : 0;
-}
-
 /* ---- listening sockets ---- */
 
 /* A supervisor's socket gets its fault through its duplicates, which have the real purpose. */
@@ -63,7 +55,8 @@ int sock_fault_clear(const struct sock_entry *entry)
 {
 	if (is_fault_exempt(&entry->desc))
 		return 0;
-	if (entry->desc.type == SOCK_TYPE_STREAM && !fault_get_option(entry->fd, SO_ACCEPTCONN) &&
+	if (entry->desc.type == SOCK_TYPE_STREAM &&
+	    !sock_option_get(entry->fd, SOL_SOCKET, SO_ACCEPTCONN) &&
 	    listen(entry->fd, SOCK_BACKLOG) != 0)
 		return err_new(-errno);
 	return err_pass(loss_filter_set(entry->fd, 0));
@@ -83,7 +76,7 @@ static int fault_apply_listener(const struct sock_registry *registry,
 	if (fault == SOCK_FAULT_BLACKHOLE || !can_refuse)
 		return err_pass(loss_filter_set(entry->fd, 100));
 	/* A second shutdown() would persist, and connections accepted later would read EOF. */
-	if (!fault_get_option(entry->fd, SO_ACCEPTCONN))
+	if (!sock_option_get(entry->fd, SOL_SOCKET, SO_ACCEPTCONN))
 		return 0;
 	return shutdown(entry->fd, SHUT_RD) == 0 ? 0 : err_new(-errno);
 }
@@ -107,7 +100,7 @@ static const struct sock_desc *listener_of_fd(const struct sock_registry *regist
 	socklen_t len = sizeof(peer);
 	struct addr local;
 
-	if (fault_get_option(fd, SO_PROTOCOL) != IPPROTO_TCP ||
+	if (sock_option_get(fd, SOL_SOCKET, SO_PROTOCOL) != IPPROTO_TCP ||
 	    getpeername(fd, (struct sockaddr *)&peer, &len) != 0 || sock_bound_read(fd, &local) < 0)
 		return NULL;
 	TAILQ_FOREACH (entry, &registry->entries, link) {

@@ -49,6 +49,7 @@ struct sock_registry {
 struct sock_registry *sock_registry_check(struct sock_registry *registry);
 struct sock_entry *sock_find(const struct sock_entries *entries, const struct sock_desc *key);
 void sock_entries_close(struct sock_entries *entries);
+int sock_option_get(int fd, int level, int name); /* 0 after an error */
 
 /* ---- sock_activation.c ---- */
 

@@ -11,6 +11,7 @@
 
 #include "core/base/crypto.h"
 #include "core/base/error.h"
+#include "core/base/small_file.h"
 
 static int crl_load(SSL_CTX *ctx, const char *file, char *reterr)
 {
@@ -68,16 +69,12 @@ static struct span x509_name_text(const X509_NAME *name, struct arena *arena)
 
 static struct span hex_in_arena(struct span bytes, struct arena *arena)
 {
-	static const char digits[] = "0123456789abcdef";
-	uint8_t *out = arena_take_bytes(arena, bytes.len * 2);
+	char *text = (char *)arena_take_bytes(arena, bytes.len * 2 + 1);
 
-	if (!out)
+	if (!text)
 		return SPAN_NONE;
-	for (size_t i = 0; i < bytes.len; i++) {
-		out[2 * i] = (uint8_t)digits[bytes.at[i] >> 4];
-		out[2 * i + 1] = (uint8_t)digits[bytes.at[i] & 15];
-	}
-	return span_of(out, bytes.len * 2);
+	hex_write(bytes, text);
+	return span_of(text, bytes.len * 2);
 }
 
 static void peer_cert_read_der(const X509 *certificate, struct arena *arena, struct tls_peer *peer)
