@@ -89,14 +89,13 @@ size_t events_encode(struct pb_decoder *decoder, const struct events_message *me
 static bool decode_event(const Meridian__Event *from, struct signed_event *event)
 {
 	if (!pb_read_id(from->owner, &event->issuer) ||
-	    from->signature.len != EVENT_SIGNATURE_BYTES)
+	    !pb_read_fixed(from->signature, event->signature, EVENT_SIGNATURE_BYTES))
 		return false;
 	event->number = from->number;
 	event->previous = from->has_after ? from->after : 0;
 	event->kind = from->kind;
 	event->bytes = pb_span(&from->bytes);
 	event->certificate = pb_span(&from->certificate);
-	memcpy(event->signature, from->signature.data, EVENT_SIGNATURE_BYTES);
 	return true;
 }
 

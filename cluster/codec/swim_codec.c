@@ -76,19 +76,7 @@ static bool encode_piggyback(struct pb_decoder *decoder, const struct swim_messa
 	return true;
 }
 
-static bool encode_sync_hashes(struct pb_decoder *decoder, const struct swim_message *message,
-			       Meridian__Message *to)
-{
-	to->hashes = pb_alloc(decoder, SWIM_BUCKETS, sizeof(uint64_t));
-	if (!to->hashes)
-		return false;
-	memcpy(to->hashes, message->hashes, SWIM_BUCKETS * sizeof(uint64_t));
-	to->n_hashes = SWIM_BUCKETS;
-	return true;
-}
-
-static bool encode_swim_body(struct pb_decoder *decoder, const struct swim_message *message,
-			     Meridian__Message *to)
+static void encode_swim_body(const struct swim_message *message, Meridian__Message *to)
 {
 	enum swim_kind kind = message->kind;
 
@@ -105,7 +93,9 @@ static bool encode_swim_body(struct pb_decoder *decoder, const struct swim_messa
 	to->has_is_newcomer = to->is_newcomer = message->is_newcomer;
 	to->has_load = kind >= SWIM_LOAD;
 	to->load = pb_borrow(message->load);
-	return kind != SWIM_SYNC_OPEN || encode_sync_hashes(decoder, message, to);
+	to->n_hashes = kind == SWIM_SYNC_OPEN ? SWIM_BUCKETS : 0;
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
+	to->hashes = (uint64_t *)(uintptr_t)message->hashes;
 }
 
 size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *message, uint8_t *at,
@@ -118,20 +108,11 @@ size_t swim_encode(struct pb_decoder *decoder, const struct swim_message *messag
 	to.has_addr = message->addr.len != 0;
 	if (to.has_addr)
 		to.addr = pb_borrow_addr(&message->addr, addr);
-	bool ok =
-		encode_swim_body(decoder, message, &to) && encode_piggyback(decoder, message, &to);
-	return ok ? pb_pack(&to.base, at, max) : 0;
+	encode_swim_body(message, &to);
+	return encode_piggyback(decoder, message, &to) ? pb_pack(&to.base, at, max) : 0;
 }
 
 /* ---- decoding ---- */
-
-static bool decode_signature(ProtobufCBinaryData from, uint8_t ret_signature[SWIM_SIGNATURE_BYTES])
-{
-	if (from.len != SWIM_SIGNATURE_BYTES)
-		return false;
-	memcpy(ret_signature, from.data, SWIM_SIGNATURE_BYTES);
-	return true;
-}
 
 static int decode_alive_claim(const Meridian__Claim *from, struct swim_claim *claim)
 {
@@ -152,7 +133,7 @@ static int decode_claim(const Meridian__Claim *from, struct swim_claim *claim)
 	claim->kind = (enum swim_claim_kind)from->kind;
 	claim->incarnation = from->incarnation;
 	if (!pb_read_id(from->subject, &claim->subject) ||
-	    !decode_signature(from->signature, claim->signature))
+	    !pb_read_fixed(from->signature, claim->signature, SWIM_SIGNATURE_BYTES))
 		return CODEC_MALFORMED;
 	claim->signer = claim->subject;
 	if (!is_self_signed_claim(claim->kind) &&
@@ -173,7 +154,7 @@ static int decode_fact(const Meridian__Fact *from, struct swim_fact *fact)
 	fact->version = from->version;
 	fact->bytes = pb_span(&from->bytes);
 	return pb_read_id(from->owner, &fact->owner) &&
-			       decode_signature(from->signature, fact->signature)
+			       pb_read_fixed(from->signature, fact->signature, SWIM_SIGNATURE_BYTES)
 		       ? CODEC_OK
 		       : CODEC_MALFORMED;
 }
@@ -205,11 +186,8 @@ static bool decode_sync(const Meridian__Message *from, struct swim_message *mess
 		message->is_newcomer = from->is_newcomer;
 		return from->n_hashes == SWIM_BUCKETS;
 	}
-	if (!from->has_buckets || from->buckets.len != sizeof(message->buckets))
-		return false;
-	memcpy(message->buckets, from->buckets.data, sizeof(message->buckets));
 	message->reply_wanted = from->has_reply_wanted && from->reply_wanted;
-	return true;
+	return pb_read_fixed(from->buckets, message->buckets, sizeof(message->buckets));
 }
 
 static int decode_swim_body(const Meridian__Message *from, struct swim_message *message)

@@ -51,12 +51,18 @@ static inline ProtobufCBinaryData pb_borrow_id(const struct member_id *id)
 {
 	return pb_borrow(span_of(id->bytes, MEMBER_ID_BYTES));
 }
+/* False unless the field has exactly `len` bytes, which is not 0. */
+static inline bool pb_read_fixed(ProtobufCBinaryData from, void *ret_bytes, size_t len)
+{
+	if (from.len != len)
+		return false;
+	memcpy(ret_bytes, from.data, len);
+	return true;
+}
+
 static inline bool pb_read_id(ProtobufCBinaryData from, struct member_id *ret_id)
 {
-	if (from.len != MEMBER_ID_BYTES)
-		return false;
-	memcpy(ret_id->bytes, from.data, MEMBER_ID_BYTES);
-	return true;
+	return pb_read_fixed(from, ret_id->bytes, MEMBER_ID_BYTES);
 }
 
 /* An address is 4 or 16 bytes, then 2 of port. `at` has PB_ADDR_BYTES and backs the result. */
