@@ -10,15 +10,11 @@
 
 #include "cluster/agent/cluster_priv.h"
 #include "core/base/error.h"
-#include "core/base/small_file.h"
 #include "core/tls/tls_member.h"
 
 void edge_tls_name(const struct member_id *id, const char *region, char ret_name[EDGE_TLS_NAME_MAX])
 {
-	char hex[2 * MEMBER_ID_BYTES + 1];
-
-	hex_write(span_of(id->bytes, MEMBER_ID_BYTES), hex);
-	snprintf(ret_name, EDGE_TLS_NAME_MAX, "%s.%s", hex, region);
+	snprintf(ret_name, EDGE_TLS_NAME_MAX, "%s.%s", member_id_text(id).at, region);
 }
 
 static void *verify_edge_peer(const struct tls_member_peer *presented)

@@ -9,6 +9,7 @@
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/codec/fact_codec.h"
+#include "cluster/identity/key_file_format.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
@@ -46,17 +47,16 @@ int save_identity_file(const struct agent *agent, const char *name, struct span 
 static int save_keyring(const struct agent *agent, bool may_be_saved)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	struct buf text;
+	CLEANUP(secret_buf_fini) struct buf text;
 
 	buf_init(&text, KEYRING_MAX_BYTES);
 	keyring_print(&agent->keyring, &text);
 	bool is_saved = may_be_saved &&
 			small_file_path(agent->conf->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
 			state_file_has(path, buf_span(&text));
-	int r = is_saved ? 0 : save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
-	crypto_wipe(text.at, text.len);
-	buf_fini(&text);
-	return err_pass(r);
+	if (is_saved)
+		return 0;
+	return err_pass(save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text)));
 }
 
 /* ---- the keyring ---- */

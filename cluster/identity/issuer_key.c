@@ -49,10 +49,8 @@ int issuer_key_generate(const struct sign_key *ca, int64_t not_after_s,
 
 void issuer_key_print(const struct issuer_key *issuer, struct buf *text)
 {
-	char id[2 * MEMBER_ID_BYTES + 1];
-
-	hex_write(span_of(issuer->id.bytes, MEMBER_ID_BYTES), id);
-	buf_printf(text, "# The Meridian issuer key with the ID %s. Keep it secret.\n", id);
+	buf_printf(text, "# The Meridian issuer key with the ID %s. Keep it secret.\n",
+		   member_id_text(&issuer->id).at);
 	key_file_print(&issuer->file, text);
 }
 

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "cluster/identity/key_file_format.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -156,16 +157,18 @@ static uint64_t keyring_file_version(struct span start)
 static const struct format keyring_format = { keyring_file_version, FORMAT_PEEK_BYTES };
 const struct state_file keyring_state_file = { .format = &keyring_format, .mode = 0600 };
 
-static int read_keyring_file(const char *path, struct buf *buf, char *reterr)
+int keyring_load(const char *path, struct keyring *ret_keyring, char *reterr)
 {
-	int r = small_file_check_private(path);
+	CLEANUP(secret_buf_fini) struct buf buf;
 
+	buf_init(&buf, KEYRING_MAX_BYTES);
+	int r = small_file_check_private(path);
 	if (r == -EPERM) {
 		snprintf(reterr, KEYRING_ERROR_MAX, SMALL_FILE_NOT_PRIVATE " %s", path);
 		return err_pass(r);
 	}
 	if (r == 0)
-		r = state_file_load(&keyring_state_file, path, buf);
+		r = state_file_load(&keyring_state_file, path, &buf);
 	if (r < 0) {
 		snprintf(reterr, KEYRING_ERROR_MAX, "%s",
 			 r == -ENOENT ? "the file is missing; check cluster.keyring, or copy "
@@ -173,21 +176,7 @@ static int read_keyring_file(const char *path, struct buf *buf, char *reterr)
 				      : err_text(r));
 		return err_pass(r);
 	}
-	return 0;
-}
-
-int keyring_load(const char *path, struct keyring *ret_keyring, char *reterr)
-{
-	struct buf buf;
-
-	buf_init(&buf, KEYRING_MAX_BYTES);
-	int r = read_keyring_file(path, &buf, reterr);
-	if (r == 0)
-		r = keyring_parse(buf_span(&buf), ret_keyring, reterr);
-	if (buf.len > 0)
-		crypto_wipe(buf.at, buf.len);
-	buf_fini(&buf);
-	return r < 0 ? err_pass(r) : 0;
+	return err_pass(keyring_parse(buf_span(&buf), ret_keyring, reterr));
 }
 
 void keyring_print(const struct keyring *keyring, struct buf *out)
