@@ -8,13 +8,7 @@
 
 bool name_list_contains(const char *names, struct span name)
 {
-	struct span rest = span_str(names), one;
-
-	while (span_cut(&rest, ',', &one)) {
-		if (span_eq(one, name))
-			return true;
-	}
-	return false;
+	return span_list_has(span_str(names), name);
 }
 
 bool agent_is_partitioned_from(const struct cluster *cluster, const struct member_id *id)

@@ -10,11 +10,9 @@
 
 bool secret_audience_has(const struct secret_audience *audience, unsigned roles, const char *region)
 {
-	struct span rest = span_str(audience->regions), item;
-	bool has_region = rest.len == 0;
+	const struct span regions = span_str(audience->regions);
+	bool has_region = regions.len == 0 || span_list_has(regions, span_str(region));
 
-	while (!has_region && span_cut(&rest, ',', &item))
-		has_region = span_eq(item, span_str(region));
 	return has_region && (audience->roles & roles);
 }
 

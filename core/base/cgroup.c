@@ -74,17 +74,6 @@ static uint64_t lowest_cgroup_limit(const struct cgroup_controller *controller, 
 	return lowest;
 }
 
-static bool lists_controller(struct span names, const struct cgroup_controller *controller)
-{
-	struct span name;
-
-	while (span_cut(&names, ',', &name)) {
-		if (span_eq(name, span_str(controller->name)))
-			return true;
-	}
-	return false;
-}
-
 uint64_t cgroup_limit(enum cgroup_resource resource, const char *membership, const char *mount)
 {
 	const struct cgroup_controller *controller = &controllers[resource];
@@ -98,7 +87,7 @@ uint64_t cgroup_limit(enum cgroup_resource resource, const char *membership, con
 	/* Each line is ID:CONTROLLERS:PATH. The line of cgroup v2 has no controllers. */
 	for (struct span rest = buf_span(&text); span_cut(&rest, '\n', &line);) {
 		if (!span_cut(&line, ':', &id) || !span_cut(&line, ':', &names) ||
-		    (names.len && !lists_controller(names, controller)))
+		    (names.len && !span_list_has(names, span_str(controller->name))))
 			continue;
 		uint64_t limit = lowest_cgroup_limit(controller, mount, line, names.len == 0);
 

@@ -110,6 +110,16 @@ static inline bool span_cut(struct span *rest, uint8_t separator, struct span *r
 	return true;
 }
 
+/* Whether the comma-separated list has exactly this item. */
+static inline bool span_list_has(struct span list, struct span item)
+{
+	for (struct span one; span_cut(&list, ',', &one);) {
+		if (span_eq(one, item))
+			return true;
+	}
+	return false;
+}
+
 /* Accepts only decimal digits, at least one, with a value up to `max`. */
 static inline bool span_to_u64(struct span s, uint64_t max, uint64_t *ret_value)
 {
