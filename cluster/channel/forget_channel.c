@@ -27,15 +27,6 @@ struct forget_channel {
 	int64_t keep_s;
 };
 
-static const struct member *const *members_at_level(const struct agent *agent,
-						    enum group_level level, size_t *ret_n)
-{
-	const struct swim *swim = groups_swim(agent->groups, level);
-
-	*ret_n = 0;
-	return swim ? swim_members(swim, ret_n) : NULL;
-}
-
 /* A gateway has an incarnation in each group, and an entry must cover both. */
 static uint64_t last_incarnation(const struct agent *agent, const struct member_id *id,
 				 uint64_t at_least)
@@ -71,7 +62,7 @@ static void collect_expired(const struct agent *agent, struct forgotten *list)
 	buf_init(&members, sizeof(struct expiry_member) * N_LEVELS * SWIM_MAX_MEMBERS);
 	for (enum group_level level = 0; level < N_LEVELS; level++) {
 		size_t n;
-		const struct member *const *all = members_at_level(agent, level, &n);
+		const struct member *const *all = group_members(agent->groups, level, &n);
 
 		for (size_t i = 0; i < n; i++) {
 			const struct certificate *certificate = fact_key_certificate(all[i]->key);
@@ -112,7 +103,7 @@ static void collect_published(const struct agent *agent, struct forgotten *list)
 {
 	for (enum group_level level = 0; level < N_LEVELS; level++) {
 		size_t n;
-		const struct member *const *all = members_at_level(agent, level, &n);
+		const struct member *const *all = group_members(agent->groups, level, &n);
 
 		for (size_t i = 0; i < n; i++) {
 			struct span record =

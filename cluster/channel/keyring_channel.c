@@ -226,9 +226,8 @@ static void check_all_peers(struct agent *agent, enum group_level level,
 			    void (*check)(struct agent *agent, const struct member *member))
 {
 	for (size_t i = 0;; i++) {
-		const struct swim *swim = groups_swim(agent->groups, level);
-		size_t n = 0;
-		const struct member *const *members = swim ? swim_members(swim, &n) : NULL;
+		size_t n;
+		const struct member *const *members = group_members(agent->groups, level, &n);
 
 		if (i >= n)
 			return;

@@ -49,15 +49,13 @@ void groups_free(struct groups *groups); /* accepts NULL */
 /* Never fails. Returns the latest time for the next step. */
 mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *event);
 
-/* Builds a view from both groups and the reporters' summaries, without evicted members. `cached` is
- * NULL, or a saved WAN group that supplies the members not seen since the start. The caller owns
- * the result. NULL: out of memory. */
-struct view *groups_view(struct groups *groups, const struct swim *cached);
 /* Makes `has_secrets` in views refer to this keyring, not to the published one. Borrows it. */
 struct keyring;
 void groups_set_keyring(struct groups *groups, const struct keyring *keyring);
-/* As groups_view(), but decodes only what has changed since the last call with this cache, and
- * shares the rest with earlier views. Views may outlive the cache. */
+/* Builds a view from both groups and the reporters' summaries, without evicted members. `cached` is
+ * NULL, or a saved WAN group that supplies the members not seen since the start. It decodes only
+ * what has changed since the last call with this cache, and shares the rest with earlier views. The
+ * caller owns the result, which may outlive the cache. NULL: out of memory. */
 struct view_cache;
 struct view *groups_next_view(struct groups *groups, const struct swim *cached,
 			      struct view_cache *cache);
@@ -71,6 +69,8 @@ bool groups_edge_has_reported(const struct member *member);
 
 /* Borrowed until the next step. NULL: this member is not in that group, or the id is unknown. */
 const struct swim *groups_swim(const struct groups *groups, enum group_level level);
+const struct member *const *group_members(const struct groups *groups, enum group_level level,
+					  size_t *ret_n);
 const struct member *groups_member(const struct groups *groups, const struct member_id *id);
 const struct member *groups_me(const struct groups *groups);
 

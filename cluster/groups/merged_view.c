@@ -486,15 +486,6 @@ struct view *groups_next_view(struct groups *groups, const struct swim *cached,
 	return view;
 }
 
-struct view *groups_view(struct groups *groups, const struct swim *cached)
-{
-	struct view_cache *cache = view_cache_new();
-	struct view *view = cache ? groups_next_view(groups, cached, cache) : NULL;
-
-	view_cache_free(cache);
-	return view;
-}
-
 mono_t merged_view_run(struct groups *groups)
 {
 	if (groups_due(groups, groups->view_ends_at)) {

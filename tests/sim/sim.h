@@ -321,3 +321,13 @@ struct scenario {
 };
 extern const struct scenario scenarios[];
 extern const size_t n_scenarios;
+
+/* A view that is built from scratch. */
+static inline struct view *groups_view(struct groups *groups, const struct swim *cached)
+{
+	struct view_cache *cache = view_cache_new();
+	struct view *view = cache ? groups_next_view(groups, cached, cache) : NULL;
+
+	view_cache_free(cache);
+	return view;
+}
