@@ -5,7 +5,6 @@
 #include "core/base/error.h"
 #include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/text_table.h"
-#include "daemon/problems/proxy_problems.h"
 
 struct pool_args {
 	const char *weight, *max_connections, *zone;
@@ -43,6 +42,15 @@ static const char *origin_role_text(const json_t *origin)
 	if (has_text(origin, "tier", "far"))
 		return "primary, other zone";
 	return has_text(origin, "tier", "near") ? "primary" : string_at(origin, "tier");
+}
+
+/* The consecutive failed requests of an origin without a health check; 0 if they are too few. */
+static long long origin_unchecked_failures(const json_t *origin)
+{
+	enum { MIN_SHOWN = 3 };
+	long long n = number_at(json_object_get(origin, "load"), "consecutive_failures");
+
+	return has_text(origin, "health", "unknown") && n >= MIN_SHOWN ? n : 0;
 }
 
 static void origin_row(struct grid *table, const char *pool, const json_t *origin)
