@@ -30,6 +30,10 @@ def test_status_of_a_standalone_edge_shows_its_services_and_origins(tmp_path):
         until(lambda: re.match(r"OK: no problems found\n\nSERVICE.*\nweb +up +2/2", site.ctl(edge.name, "status")), "all is up")
         assert "GTM" not in site.ctl(edge.name, "events")
         assert "needs a cluster" in site.ctl(edge.name, "drain", "region", "eu-west", status=69)
+        assert "needs a cluster" in site.ctl(edge.name, "forget", "nobody", status=1)
+        for command in "readiness", "zone check a.test":
+            assert "needs a GTM" in site.ctl(edge.name, *command.split(), "--at", edge.name, status=1)
+        assert "it is not a GTM" in site.ctl(edge.name, "zone", "retransfer", "a.test", status=1)
         origin.stop()
         until(lambda: f"! Origin {origin.address} in pool app is down: " in site.ctl(edge.name, "status"), "the origin is named")
     finally:
