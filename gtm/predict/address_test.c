@@ -113,16 +113,16 @@ static enum probe_outcome test_port(const struct address_test *test, const struc
 	if (!test_has_time(test) || conn_connect(test->loop, &target, &events, &result, &conn) < 0)
 		return PROBE_INCONCLUSIVE;
 	await_test(test, &result, EDGE_TIMEOUT_MS);
-	const char *reason = conn_reason(conn);
+	enum conn_cause cause = conn_failure_cause(conn);
 	enum probe_outcome outcome = PROBE_INCONCLUSIVE;
 
-	if (result.is_done && !reason[0])
+	if (result.is_done && !conn_reason(conn)[0])
 		outcome = tls && peer_cert_check(conn, test->host) != PEER_CERT_VALID
 				  ? PROBE_FAILED
 				  : PROBE_PASSED;
 	else if (result.is_done &&
-		 (conn_is_established(conn) ? strcmp(reason, "reset") != 0
-					    : !is_open && strcmp(reason, "refused") == 0))
+		 (conn_is_established(conn) ? cause != CONN_CAUSE_RESET
+					    : !is_open && cause == CONN_CAUSE_REFUSED))
 		outcome = PROBE_FAILED;
 	conn_reset(conn);
 	return outcome;
