@@ -16,18 +16,6 @@
 
 /* Checks the conditions of RFC 9111 3, the cheapest first. All must be met. */
 
-const char *storable_name(enum storable verdict)
-{
-	static const char *const names[] = {
-#define X(ID, word) word,
-		STORABLE_VERDICTS(X)
-#undef X
-	};
-
-	MUST((size_t)verdict < ARRAY_LEN(names));
-	return names[verdict];
-}
-
 /* The statuses whose caching rules are implemented (RFC 9111 3, 5.2.2.3). */
 static bool status_is_understood(uint16_t status)
 {

@@ -12,26 +12,19 @@
 
 /* ---- what a shared cache may store (RFC 9111 3); pure ---- */
 
-/* The reasons for not storing, for Cache-Status and counters. */
-/* clang-format off */
-#define STORABLE_VERDICTS(X) \
-	X(STORABLE,               "") \
-	X(STORABLE_NOT_METHOD,    "method")        /* neither GET nor HEAD */ \
-	X(STORABLE_NOT_STATUS,    "status")        /* partial, interim or not understood */ \
-	X(STORABLE_NOT_NO_STORE,  "no-store") \
-	X(STORABLE_NOT_PRIVATE,   "private") \
-	X(STORABLE_NOT_AUTHORIZED, "authorization") /* RFC 9111 3.5 */ \
-	X(STORABLE_NOT_VARY,      "vary")          /* Vary: * */ \
-	X(STORABLE_NOT_COOKIE,    "set-cookie")    /* RFC 9111 7.3 */ \
-	X(STORABLE_NOT_ALLOWED,   "unsaid")        /* nothing allows storing it */ \
-	X(STORABLE_NOT_REQUEST,   "request-no-store") /* only the request forbids it (RFC 9111 5.2.1.5) */
-/* clang-format on */
+/* STORABLE, or the reason for not storing. */
 enum storable {
-#define X(ID, word) ID,
-	STORABLE_VERDICTS(X)
-#undef X
+	STORABLE,
+	STORABLE_NOT_METHOD, /* neither GET nor HEAD */
+	STORABLE_NOT_STATUS, /* partial, interim or not understood */
+	STORABLE_NOT_NO_STORE,
+	STORABLE_NOT_PRIVATE,
+	STORABLE_NOT_AUTHORIZED, /* RFC 9111 3.5 */
+	STORABLE_NOT_VARY,       /* Vary: * */
+	STORABLE_NOT_COOKIE,     /* RFC 9111 7.3 */
+	STORABLE_NOT_ALLOWED,    /* nothing allows storing it */
+	STORABLE_NOT_REQUEST,    /* only the request forbids it (RFC 9111 5.2.1.5) */
 };
-const char *storable_name(enum storable verdict);
 
 /* `request` is the request as received, with its Cache-Control; `fresh` describes the response. The
  * store checks the body's size and completeness. */

@@ -25,18 +25,6 @@ const unsigned fetch_transitions[FETCH_N_STATES] = {
 /* clang-format on */
 #undef TO
 
-const char *fetch_state_name(enum fetch_state state)
-{
-	static const char *const names[] = {
-#define X(NAME) #NAME,
-		FETCH_STATES(X)
-#undef X
-	};
-
-	MUST((size_t)state < ARRAY_LEN(names));
-	return names[state];
-}
-
 void fetch_goto(struct fetch *fetch, enum fetch_state next)
 {
 	MUST(fetch_transitions[fetch->state] & (1u << next));

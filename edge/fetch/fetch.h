@@ -16,22 +16,14 @@
 
 struct fetch;
 
-/* clang-format off */
-#define FETCH_STATES(X) \
-	X(IDLE)  /* between tries, or about to report that none is left */ \
-	X(QUEUE) /* every origin is at max_connections */ \
-	X(TRY)   /* a try is waiting for the response head */ \
-	X(BODY)  /* the response head has arrived */ \
-	X(ENDED)
-/* clang-format on */
-
 enum fetch_state {
-#define X(NAME) FETCH_##NAME,
-	FETCH_STATES(X)
-#undef X
+	FETCH_IDLE,  /* between tries, or about to report that none is left */
+	FETCH_QUEUE, /* every origin is at max_connections */
+	FETCH_TRY,   /* a try is waiting for the response head */
+	FETCH_BODY,  /* the response head has arrived */
+	FETCH_ENDED,
 };
 enum { FETCH_N_STATES = FETCH_ENDED + 1 };
-const char *fetch_state_name(enum fetch_state state);
 extern const unsigned fetch_transitions[FETCH_N_STATES]; /* bits: 1 << state */
 
 /* A pool and a request that replace the original ones. */

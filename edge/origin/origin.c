@@ -396,11 +396,6 @@ const struct addr *origin_addr(const struct origin *origin)
 	return &origin->addr;
 }
 
-bool origin_is_tls(const struct origin *origin)
-{
-	return origin->shared->setup.tls != NULL;
-}
-
 int origin_connect(struct origin *origin, struct span preamble, struct span alpn,
 		   const struct conn_events *events, void *arg, struct conn **ret_conn)
 {

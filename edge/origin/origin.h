@@ -58,7 +58,6 @@ void origin_unref(struct origin *origin); /* accepts NULL */
 uint64_t origin_get_id(const struct origin *origin);
 struct origin_stats *origin_get_stats(const struct origin *origin); /* borrowed */
 const struct addr *origin_addr(const struct origin *origin);
-bool origin_is_tls(const struct origin *origin);
 /* Closes idle connections now, and the others when their requests end. A fetch may hold it. */
 void origin_retire(struct origin *origin);
 

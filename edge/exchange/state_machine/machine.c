@@ -27,18 +27,6 @@ const unsigned exchange_transitions[EXCHANGE_N_STATES] = {
 /* clang-format on */
 #undef TO
 
-const char *exchange_state_name(enum exchange_state state)
-{
-	static const char *const names[] = {
-#define X(NAME) #NAME,
-		EXCHANGE_STATES(X)
-#undef X
-	};
-
-	MUST((size_t)state < ARRAY_LEN(names));
-	return names[state];
-}
-
 void machine_goto(struct exchange *x, enum exchange_state next)
 {
 	struct exchange_machine *m = machine_of(x);

@@ -8,28 +8,20 @@
 
 #include "edge/exchange/state_machine/api.h"
 
-/* clang-format off */
-#define EXCHANGE_STATES(X) \
-	X(ROUTE)   /* finds the service and the route                    */ \
-	X(PURGE)   /* waits for the control thread to apply a purge      */ \
-	X(STALL)   /* a drill delays or fails the request                */ \
-	X(GUARD)   /* guards allow or refuse it, some asynchronously     */ \
-	X(FILE)    /* looks for a static file                            */ \
-	X(LOOKUP)  /* queries the cache, or waits for an in-flight fetch */ \
-	X(BUFFER)  /* reads the whole request body                       */ \
-	X(FETCH)   /* waits for an origin's response head                */ \
-	X(DELIVER) /* sends the response                                 */ \
-	X(TUNNEL)  /* relays bytes both ways, as for WebSocket           */ \
-	X(FINISH)  /* logs, counts and releases everything               */
-/* clang-format on */
-
 enum exchange_state {
-#define X(NAME) EXCHANGE_##NAME,
-	EXCHANGE_STATES(X)
-#undef X
+	EXCHANGE_ROUTE,   /* finds the service and the route */
+	EXCHANGE_PURGE,   /* waits for the control thread to apply a purge */
+	EXCHANGE_STALL,   /* a drill delays or fails the request */
+	EXCHANGE_GUARD,   /* guards allow or refuse it, some asynchronously */
+	EXCHANGE_FILE,    /* looks for a static file */
+	EXCHANGE_LOOKUP,  /* queries the cache, or waits for an in-flight fetch */
+	EXCHANGE_BUFFER,  /* reads the whole request body */
+	EXCHANGE_FETCH,   /* waits for an origin's response head */
+	EXCHANGE_DELIVER, /* sends the response */
+	EXCHANGE_TUNNEL,  /* relays bytes both ways, as for WebSocket */
+	EXCHANGE_FINISH,  /* logs, counts and releases everything */
 };
 enum { EXCHANGE_N_STATES = EXCHANGE_FINISH + 1 };
-const char *exchange_state_name(enum exchange_state state);
 extern const unsigned exchange_transitions[EXCHANGE_N_STATES]; /* bits: 1 << state */
 
 typedef enum exchange_step (*exchange_step_fn)(struct exchange *x);

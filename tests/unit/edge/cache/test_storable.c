@@ -62,7 +62,7 @@ static void only_what_the_clauses_allow_is_stored(void **state)
 		freshness_read(&response, 784111777, &fresh);
 		enum storable verdict = storable_check(&request, &response, &fresh);
 		if (verdict != rows[i].verdict)
-			fail_msg("%s, row %zu: %s", rows[i].clause, i, storable_name(verdict));
+			fail_msg("%s, row %zu: verdict %d", rows[i].clause, i, (int)verdict);
 		arena_reset(&arena);
 	}
 	arena_fini(&arena);

@@ -9,11 +9,16 @@
 
 static void drawing_and_code_agree(void **state)
 {
-	const char *names[EXCHANGE_N_STATES];
+	const char *names[EXCHANGE_N_STATES] = {
+		[EXCHANGE_ROUTE] = "ROUTE",     [EXCHANGE_PURGE] = "PURGE",
+		[EXCHANGE_STALL] = "STALL",     [EXCHANGE_GUARD] = "GUARD",
+		[EXCHANGE_FILE] = "FILE",       [EXCHANGE_LOOKUP] = "LOOKUP",
+		[EXCHANGE_BUFFER] = "BUFFER",   [EXCHANGE_FETCH] = "FETCH",
+		[EXCHANGE_DELIVER] = "DELIVER", [EXCHANGE_TUNNEL] = "TUNNEL",
+		[EXCHANGE_FINISH] = "FINISH",
+	};
 
 	(void)state;
-	for (size_t i = 0; i < EXCHANGE_N_STATES; i++)
-		names[i] = exchange_state_name((enum exchange_state)i);
 	const struct fsm fsm = { "docs/internals/fsm/exchange.dot", names, exchange_transitions,
 				 EXCHANGE_N_STATES };
 	fsm_compare(&fsm);

@@ -9,11 +9,12 @@
 
 static void drawing_and_code_agree(void **state)
 {
-	const char *names[FETCH_N_STATES];
+	const char *names[FETCH_N_STATES] = {
+		[FETCH_IDLE] = "IDLE", [FETCH_QUEUE] = "QUEUE", [FETCH_TRY] = "TRY",
+		[FETCH_BODY] = "BODY", [FETCH_ENDED] = "ENDED",
+	};
 
 	(void)state;
-	for (size_t i = 0; i < FETCH_N_STATES; i++)
-		names[i] = fetch_state_name((enum fetch_state)i);
 	const struct fsm fsm = { "docs/internals/fsm/fetch.dot", names, fetch_transitions,
 				 FETCH_N_STATES };
 	fsm_compare(&fsm);
@@ -21,11 +22,14 @@ static void drawing_and_code_agree(void **state)
 
 static void drawing_and_code_of_a_try_agree(void **state)
 {
-	const char *names[FETCH_TRY_N_STATES];
+	const char *names[FETCH_TRY_N_STATES] = {
+		[FETCH_TRY_NONE] = "NONE",
+		[FETCH_TRY_CONNECT] = "CONNECT",
+		[FETCH_TRY_HEAD] = "HEAD",
+		[FETCH_TRY_BODY] = "BODY",
+	};
 
 	(void)state;
-	for (size_t i = 0; i < FETCH_TRY_N_STATES; i++)
-		names[i] = fetch_try_state_name((enum fetch_try_state)i);
 	const struct fsm fsm = { "docs/internals/fsm/fetch_try.dot", names, fetch_try_transitions,
 				 FETCH_TRY_N_STATES };
 	fsm_compare(&fsm);

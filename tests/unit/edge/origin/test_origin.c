@@ -56,7 +56,6 @@ static void who_stays_is_the_same_object(void **state)
 	assert_int_equal(origin_set_count(stage.set), 2);
 	assert_ptr_equal(origin_set_at(stage.set, 0), second);
 	assert_int_equal(origin_get_id(origin_set_at(stage.set, 1)), 3);
-	assert_false(origin_is_tls(second));
 	stage_close(&stage);
 }
 
