@@ -177,17 +177,6 @@ void cache_control_of(const struct http_head *head, struct cache_control *ret_co
 	}
 }
 
-bool cache_control_lists(struct span names, struct span name)
-{
-	struct span part;
-
-	while (span_cut(&names, ',', &part)) {
-		if (span_ieq(span_trim(part), name))
-			return true;
-	}
-	return false;
-}
-
 /* RFC 9213 2.2: a time must be an integer and a flag must be true; other types count as absent. The
  * last duplicate wins (RFC 8941 3.2). */
 static void apply_targeted_member(struct cache_control *control, const struct sf_member *member)

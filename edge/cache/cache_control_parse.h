@@ -76,5 +76,3 @@ static inline bool cache_control_has(const struct cache_control *control, enum c
 {
 	return control->flags >> what & 1;
 }
-/* Returns whether a comma-separated list contains the name, ignoring case. */
-bool cache_control_lists(struct span names, struct span name);

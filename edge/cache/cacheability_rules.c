@@ -51,7 +51,7 @@ static bool has_vary_star(const struct http_head *response)
 {
 	for (uint16_t i = 0; i < response->n_headers; i++) {
 		if (response->headers[i].id == HTTP_NAME_VARY &&
-		    cache_control_lists(response->headers[i].value, SPAN_LIT("*")))
+		    http_list_has(response->headers[i].value, SPAN_LIT("*")))
 			return true;
 	}
 	return false;
@@ -510,7 +510,7 @@ bool cache_rules_varies_by_client(const struct cache_rules *rules, const struct 
 	for (uint16_t i = 0; i < head->n_headers; i++) {
 		for (size_t n = 0; head->headers[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
 		     n++) {
-			if (cache_control_lists(head->headers[i].value, span_str(names[n])))
+			if (http_list_has(head->headers[i].value, span_str(names[n])))
 				return true;
 		}
 	}
@@ -523,8 +523,8 @@ static bool is_unshared_header(const struct cache_rules *rules, const struct cac
 {
 	if (header->id == HTTP_NAME_SET_COOKIE && rules->conf->set_cookie != CACHE_COOKIE_EXPLICIT)
 		return true;
-	return cache_control_lists(control->no_cache_names, header->name) ||
-	       cache_control_lists(control->private_names, header->name);
+	return http_list_has(control->no_cache_names, header->name) ||
+	       http_list_has(control->private_names, header->name);
 }
 
 int cache_rules_strip(const struct cache_rules *rules, struct http_head *response,

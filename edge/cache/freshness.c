@@ -120,7 +120,7 @@ void reuse_read_request(const struct http_head *request, struct cache_control *r
 	const struct http_header *pragma = http_head_find(request, HTTP_NAME_PRAGMA);
 
 	cache_control_of(request, ret_control);
-	if (!ret_control->any && pragma && cache_control_lists(pragma->value, SPAN_LIT("no-cache")))
+	if (!ret_control->any && pragma && http_list_has(pragma->value, SPAN_LIT("no-cache")))
 		ret_control->flags |= FLAG(NO_CACHE);
 }
 

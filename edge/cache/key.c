@@ -212,15 +212,6 @@ void key_put_values(struct key_writer *writer, const struct http_head *request, 
 	}
 }
 
-bool key_has_header(const struct http_head *request, struct span name)
-{
-	for (uint16_t i = 0; i < request->n_headers; i++) {
-		if (span_ieq(request->headers[i].name, name))
-			return true;
-	}
-	return false;
-}
-
 /* nginx and CGI read '_' in a header's name as '-', and so do many origins. */
 void key_put_spellings(struct key_writer *writer, const struct http_head *request, struct span name)
 {
@@ -278,7 +269,7 @@ static void key_put_base(struct key_writer *writer, const void *what)
 		key_append(writer, SPAN_LIT("\nh"));
 		key_append_lower(writer, name);
 		key_append(writer,
-			   key_has_header(input->request, name) ? SPAN_LIT(":") : KEY_ABSENT);
+			   http_head_find_other(input->request, name) ? SPAN_LIT(":") : KEY_ABSENT);
 		key_put_values(writer, input->request, name);
 		key_put_spellings(writer, input->request, name);
 	}

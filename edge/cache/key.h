@@ -76,4 +76,3 @@ int key_build_text(write_fn write, const void *what, struct arena *arena, struct
 void key_put_values(struct key_writer *writer, const struct http_head *request, struct span name);
 void key_put_spellings(struct key_writer *writer, const struct http_head *request,
 		       struct span name);
-bool key_has_header(const struct http_head *request, struct span name);

@@ -92,7 +92,7 @@ static void key_put_variant(struct key_writer *writer, const void *what)
 		key_put_spellings(writer, variant->request, name);
 		key_append(writer, SPAN_LIT("\nv"));
 		key_append(writer, name);
-		if (!key_has_header(variant->request, name))
+		if (!http_head_find_other(variant->request, name))
 			continue;
 		key_append(writer, SPAN_LIT(":"));
 		if (span_eq(name, SPAN_LIT("accept-encoding")))

@@ -70,7 +70,7 @@ static int add_proxy_headers(const struct exchange *x, struct http_head *head)
 {
 	if (x->lookup && x->lookup->peer_name && x->lookup->peer_result != SHARE_PASS)
 		return 0; /* another edge has stored the response with them */
-	return err_pass(forward_response(x->config->forward, head, fetch_arena(x->fetch)));
+	return err_pass(forward_add_via(x->config->forward, head, fetch_arena(x->fetch)));
 }
 
 static int add_alt_svc(const struct exchange *x, struct http_head *head)

@@ -348,11 +348,10 @@ bool retry_is_read_only(unsigned status, struct span value)
 
 bool retry_refuses_as_read_only(const struct http_head *response, unsigned status)
 {
-	for (size_t i = 0; i < response->n_headers; i++) {
-		if (span_ieq(response->headers[i].name, SPAN_LIT(RETRY_READ_ONLY_HEADER)))
-			return retry_is_read_only(status, response->headers[i].value);
-	}
-	return false;
+	const struct http_header *header =
+		http_head_find_other(response, SPAN_LIT(RETRY_READ_ONLY_HEADER));
+
+	return header && retry_is_read_only(status, header->value);
 }
 
 bool fetch_retry_refusal(struct fetch_try *try, const struct http_head *response, unsigned status)

@@ -52,17 +52,6 @@ static bool type_is_compressible(const struct compress_conf *conf, struct span c
 	return false;
 }
 
-static bool has_no_transform(struct span cache_control)
-{
-	struct span directive;
-
-	while (span_cut(&cache_control, ',', &directive)) {
-		if (span_ieq(span_trim(directive), SPAN_LIT("no-transform")))
-			return true;
-	}
-	return false;
-}
-
 /* The body is already encoded, or has a digest that compression would invalidate (RFC 9530). */
 static bool is_encoding_or_digest(struct span name)
 {
@@ -84,7 +73,7 @@ static bool is_encoding_or_digest(struct span name)
 static bool forbids_compression(const struct http_header *header)
 {
 	if (header->id == HTTP_NAME_CACHE_CONTROL)
-		return has_no_transform(header->value);
+		return http_list_has(header->value, SPAN_LIT("no-transform"));
 	return header->id == HTTP_NAME_OTHER && is_encoding_or_digest(header->name);
 }
 

@@ -92,22 +92,13 @@ bool header_policy_has_cors(const struct header_policy *policy)
 	return policy && policy->cors;
 }
 
-static bool has_named_header(const struct http_head *head, struct span name)
-{
-	for (uint16_t i = 0; i < head->n_headers; i++) {
-		if (span_ieq(head->headers[i].name, name))
-			return true;
-	}
-	return false;
-}
-
 static int add_security_headers(enum security_headers set, struct http_head *response)
 {
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(preset_headers); i++) {
 		const struct preset_header *preset = &preset_headers[i];
-		if (preset->from <= set && !has_named_header(response, preset->name))
+		if (preset->from <= set && !http_head_find_other(response, preset->name))
 			r = http_head_add_other(response, preset->name, preset->value);
 	}
 	return err_pass(r);

@@ -261,7 +261,7 @@ static void add_client_headers(struct forward_builder *builder)
 
 /* Via lists the hops in order, so the edge appends itself, with the version in which it received
  * the message (RFC 9110 7.6.3). */
-static int via_add(const struct forward_conf *conf, struct http_head *head, struct arena *arena)
+int forward_add_via(const struct forward_conf *conf, struct http_head *head, struct arena *arena)
 {
 	struct span version = head->version_major == 3   ? SPAN_LIT("3.0 ")
 			      : head->version_major == 2 ? SPAN_LIT("2.0 ")
@@ -333,14 +333,8 @@ int forward_request(const struct forward_conf *conf, const struct http_head *req
 	add_client_headers(&builder);
 	if (builder.failed)
 		return err_new(-ENOBUFS);
-	r = via_add(conf, ret_head, arena);
+	r = forward_add_via(conf, ret_head, arena);
 	if (r == 0)
 		r = decrement_max_forwards(ret_head, arena);
 	return err_pass(r);
-}
-
-int forward_response(const struct forward_conf *conf, struct http_head *response,
-		     struct arena *arena)
-{
-	return err_pass(via_add(conf, response, arena));
 }

@@ -25,9 +25,8 @@ struct forward_conf {
 int forward_request(const struct forward_conf *conf, const struct http_head *request,
 		    const struct client *client, const struct conn_info *conn, struct arena *arena,
 		    struct http_head *ret_head);
-/* Changes the origin's head in place. Errors: -ENOBUFS. */
-int forward_response(const struct forward_conf *conf, struct http_head *response,
-		     struct arena *arena);
+/* Adds the edge to Via, which is all that a response needs. Errors: -ENOBUFS. */
+int forward_add_via(const struct forward_conf *conf, struct http_head *head, struct arena *arena);
 
 /* Max-Forwards applies only to OPTIONS and TRACE (RFC 9110 7.6.2). */
 enum forward_hops {

@@ -29,13 +29,6 @@ static const uint8_t lowered[256] = {
 };
 /* clang-format on */
 
-static bool is_escape(struct span text, size_t at)
-{
-	return text.at[at] == '%' && text.len - at > 2 &&
-	       http_char_is(text.at[at + 1], HTTP_CHAR_HEX) &&
-	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
-}
-
 /* Lower-cases a name up to a colon or the end. Returns its length, or 0 if it is invalid. Labels
  * must not be empty, but one trailing dot is allowed. */
 static size_t lower_host_name(struct span text, uint8_t *lower)
@@ -45,7 +38,7 @@ static size_t lower_host_name(struct span text, uint8_t *lower)
 
 	for (; n < text.len && text.at[n] != ':'; n++) {
 		uint8_t byte = lowered[text.at[n]];
-		if (byte == 0 && is_escape(text, n))
+		if (byte == 0 && http_is_escape(text, n))
 			byte = '%';
 		if (byte == 0 || (byte == '.' && before == '.'))
 			return 0;

@@ -49,6 +49,23 @@ static inline bool http_is_token(struct span s)
 	return s.len && http_all(s, HTTP_CHAR_TOKEN);
 }
 
+/* Returns the value of a hexadecimal digit, or -1. */
+static inline int http_hex_value(uint8_t byte)
+{
+	if (byte >= '0' && byte <= '9')
+		return byte - '0';
+	byte |= 0x20;
+	return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
+}
+
+/* Returns whether '%' and two hexadecimal digits start at `at`. */
+static inline bool http_is_escape(struct span text, size_t at)
+{
+	return text.len - at >= 3 && text.at[at] == '%' &&
+	       http_char_is(text.at[at + 1], HTTP_CHAR_HEX) &&
+	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
+}
+
 /* ---- lanes: a mask with one bit for each of 16 bytes ---- */
 
 /* Marks the bytes that are not of this kind. */

@@ -197,6 +197,15 @@ const struct http_header *http_head_find(const struct http_head *head, enum http
 	return NULL;
 }
 
+const struct http_header *http_head_find_other(const struct http_head *head, struct span name)
+{
+	for (size_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, name))
+			return &head->headers[i];
+	}
+	return NULL;
+}
+
 bool http_head_is_grpc(const struct http_head *head)
 {
 	const struct span type = SPAN_LIT("application/grpc");
@@ -331,6 +340,17 @@ int http_head_set(struct http_head *head, enum http_name id, struct span value)
 {
 	http_head_remove(head, id);
 	return http_head_add(head, id, value);
+}
+
+bool http_list_has(struct span list, struct span name)
+{
+	struct span part;
+
+	while (span_cut(&list, ',', &part)) {
+		if (span_ieq(span_trim(part), name))
+			return true;
+	}
+	return false;
 }
 
 int http_head_vary(struct http_head *head, struct span name)

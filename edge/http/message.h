@@ -105,6 +105,8 @@ int http_head_init(struct http_head *head, struct arena *arena);
 int http_head_copy(const struct http_head *head, struct arena *arena, struct http_head *ret_head);
 /* Returns the first header of that name, or NULL. */
 const struct http_header *http_head_find(const struct http_head *head, enum http_name id);
+/* The same for any name, ignoring case. */
+const struct http_header *http_head_find_other(const struct http_head *head, struct span name);
 /* Returns true if Content-Type is that of gRPC. */
 bool http_head_is_grpc(const struct http_head *head);
 /* Name and value are borrowed: arena or static. Errors: -ENOBUFS at the limit or on a full arena.
@@ -125,6 +127,9 @@ void http_head_remove_like(struct http_head *head, struct span name, bool has_wi
 int http_head_set(struct http_head *head, enum http_name id, struct span value);
 /* Adds a request header's name to Vary, unless Vary covers it. Borrows `name`. Errors: -ENOBUFS. */
 int http_head_vary(struct http_head *head, struct span name);
+
+/* Returns whether a comma-separated list contains the name, ignoring case. */
+bool http_list_has(struct span list, struct span name);
 
 enum http_name http_name_lookup(struct span name);     /* case-insensitive */
 struct span http_name_text(enum http_name id);         /* "X-Forwarded-For" */

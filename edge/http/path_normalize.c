@@ -8,14 +8,6 @@
 #include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"
 
-static int path_hex_digit(uint8_t byte)
-{
-	if (byte >= '0' && byte <= '9')
-		return byte - '0';
-	byte |= 0x20;
-	return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
 /* A normal path has no escapes, and no segment that is empty or starts with a dot. */
 static bool path_is_normal(struct span path)
 {
@@ -38,7 +30,7 @@ static int decode_path_byte(struct span path, size_t *i)
 		return byte ? byte : -1;
 	if (path.len - *i < 2)
 		return -1;
-	int high = path_hex_digit(path.at[*i]), low = path_hex_digit(path.at[*i + 1]);
+	int high = http_hex_value(path.at[*i]), low = http_hex_value(path.at[*i + 1]);
 	*i += 2;
 	if (high < 0 || low < 0)
 		return -1;
@@ -109,8 +101,8 @@ static size_t decode_lenient(struct span path, uint8_t backslash, uint8_t *out)
 
 	for (size_t i = 0; i < path.len; i++) {
 		uint8_t byte = path.at[i];
-		int high = byte == '%' && path.len - i > 2 ? path_hex_digit(path.at[i + 1]) : -1;
-		int low = high < 0 ? -1 : path_hex_digit(path.at[i + 2]);
+		int high = byte == '%' && path.len - i > 2 ? http_hex_value(path.at[i + 1]) : -1;
+		int low = high < 0 ? -1 : http_hex_value(path.at[i + 2]);
 		if (low >= 0) {
 			byte = (uint8_t)(high << 4 | low);
 			i += 2;

@@ -112,14 +112,6 @@ static bool tlvs_check(struct span header, struct span tlvs)
 	return true;
 }
 
-static struct addr v4_addr(struct span ip, uint16_t port)
-{
-	struct sockaddr_in sa = { .sin_family = AF_INET, .sin_port = htons(port) };
-
-	memcpy(&sa.sin_addr, ip.at, sizeof(sa.sin_addr));
-	return addr_from_sockaddr((const struct sockaddr *)&sa, sizeof(sa));
-}
-
 static struct addr v6_addr(struct span ip, uint16_t port)
 {
 	struct sockaddr_in6 sa = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
@@ -145,8 +137,8 @@ static bool v2_addresses(struct cursor *c, uint8_t family, struct proxy_header *
 	uint16_t from_port = cursor_u16(c), to_port = cursor_u16(c);
 	if (c->failed)
 		return false;
-	header->from = family == V2_TCP4 ? v4_addr(from, from_port) : v6_addr(from, from_port);
-	header->to = family == V2_TCP4 ? v4_addr(to, to_port) : v6_addr(to, to_port);
+	header->from = family == V2_TCP4 ? addr_from_ip(from, from_port) : v6_addr(from, from_port);
+	header->to = family == V2_TCP4 ? addr_from_ip(to, to_port) : v6_addr(to, to_port);
 	return true;
 }
 

@@ -23,18 +23,6 @@ static bool request_id_is_valid(struct span id)
 	return true;
 }
 
-static const struct http_header *find_request_id_header(const struct client_conf *conf,
-							const struct http_head *request)
-{
-	struct span name = span_str(conf->request_id_header);
-
-	for (size_t i = 0; i < request->n_headers; i++) {
-		if (span_ieq(request->headers[i].name, name))
-			return &request->headers[i];
-	}
-	return NULL;
-}
-
 int generate_request_id(struct rng *rng, struct arena *arena, struct client *client)
 {
 	static const char digits[] = "0123456789abcdef";
@@ -55,7 +43,8 @@ int generate_request_id(struct rng *rng, struct arena *arena, struct client *cli
 int assign_request_id(const struct client_conf *conf, const struct http_head *request,
 		      struct rng *rng, struct arena *arena, struct client *client)
 {
-	const struct http_header *header = find_request_id_header(conf, request);
+	const struct http_header *header =
+		http_head_find_other(request, span_str(conf->request_id_header));
 	bool accepted = conf->request_id_accept == REQUEST_ID_ALWAYS ||
 			(conf->request_id_accept == REQUEST_ID_TRUSTED && client->trusted);
 

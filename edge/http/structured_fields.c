@@ -5,15 +5,12 @@
  */
 #include "edge/http/structured_fields.h"
 
+#include <ctype.h>
+
 #include "core/base/obj.h"
 #include "edge/http/http_char.h"
 
 enum { MAX_INTEGER_DIGITS = 15, MAX_DECIMAL_DIGITS = 12, MAX_FRACTION_DIGITS = 3 };
-
-static bool sf_is_digit(uint8_t byte)
-{
-	return byte >= '0' && byte <= '9';
-}
 
 static bool sf_is_lower(uint8_t byte)
 {
@@ -64,7 +61,7 @@ static bool sf_parse_key(struct span *rest, struct span *ret_key)
 
 	if (!rest->len || !(sf_is_lower(rest->at[0]) || rest->at[0] == '*'))
 		return false;
-	while (n < rest->len && (sf_is_lower(rest->at[n]) || sf_is_digit(rest->at[n]) ||
+	while (n < rest->len && (sf_is_lower(rest->at[n]) || isdigit(rest->at[n]) ||
 				 span_find(SPAN_LIT("_-.*"), rest->at[n]) < 4))
 		n++;
 	*ret_key = sf_consume(rest, n);
@@ -75,7 +72,7 @@ static size_t count_digits(struct span text)
 {
 	size_t n = 0;
 
-	while (n < text.len && sf_is_digit(text.at[n]))
+	while (n < text.len && isdigit(text.at[n]))
 		n++;
 	return n;
 }
@@ -147,8 +144,7 @@ static bool sf_parse_bytes(struct span *rest, struct sf_member *member)
 		return false;
 	for (size_t i = 0; i < n; i++) {
 		uint8_t byte = after.at[i];
-		if (!sf_is_alpha(byte) && !sf_is_digit(byte) &&
-		    span_find(SPAN_LIT("+/="), byte) == 3)
+		if (!sf_is_alpha(byte) && !isdigit(byte) && span_find(SPAN_LIT("+/="), byte) == 3)
 			return false;
 	}
 	member->type = SF_BYTES;
@@ -169,7 +165,7 @@ static bool sf_parse_bare_item(struct span *rest, struct sf_member *member)
 {
 	uint8_t first = rest->len ? rest->at[0] : 0;
 
-	if (first == '-' || sf_is_digit(first))
+	if (first == '-' || isdigit(first))
 		return sf_parse_number(rest, member);
 	if (first == '"')
 		return sf_parse_string(rest, member);

@@ -8,18 +8,6 @@
 
 #include "edge/http/http_char.h"
 
-static uint8_t uri_hex_value(uint8_t digit)
-{
-	return digit <= '9' ? (uint8_t)(digit - '0') : (uint8_t)((digit | 0x20) - 'a' + 10);
-}
-
-static bool is_encoded(struct span text, size_t at)
-{
-	return text.len - at >= 3 && text.at[at] == '%' &&
-	       http_char_is(text.at[at + 1], HTTP_CHAR_HEX) &&
-	       http_char_is(text.at[at + 2], HTTP_CHAR_HEX);
-}
-
 static bool uri_allows_byte(struct span text, size_t at, enum uri_part part)
 {
 	uint8_t byte = text.at[at];
@@ -28,7 +16,8 @@ static bool uri_allows_byte(struct span text, size_t at, enum uri_part part)
 		return byte < 0x7f && (isalnum(byte) || (byte && strchr("-._~", byte)));
 	switch (byte) {
 	case '%':
-		return part != URI_FILE_PATH && part != URI_DECODED_PATH && is_encoded(text, at);
+		return part != URI_FILE_PATH && part != URI_DECODED_PATH &&
+		       http_is_escape(text, at);
 	case '#':
 		return part == URI_FULL;
 	case '?':
@@ -89,12 +78,12 @@ uint8_t uri_decode_byte(struct span path, size_t *at)
 {
 	size_t i = *at;
 
-	if (!is_encoded(path, i)) {
+	if (!http_is_escape(path, i)) {
 		*at = i + 1;
 		return path.at[i];
 	}
 	*at = i + 3;
-	return (uint8_t)(uri_hex_value(path.at[i + 1]) << 4 | uri_hex_value(path.at[i + 2]));
+	return (uint8_t)(http_hex_value(path.at[i + 1]) << 4 | http_hex_value(path.at[i + 2]));
 }
 
 /* A segment's parameters are ignored (";x" of RFC 2396 3.3, which servlets still parse). */

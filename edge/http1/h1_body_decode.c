@@ -64,14 +64,6 @@ void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length)
 	UNREACHABLE();
 }
 
-static int chunk_hex_value(uint8_t byte)
-{
-	if (byte >= '0' && byte <= '9')
-		return byte - '0';
-	byte |= 0x20;
-	return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
 static enum h1_body_state reject_chunk(struct h1_body *body, enum http_error_kind error)
 {
 	body->error = error;
@@ -118,7 +110,7 @@ static enum h1_body_state after_chunk_size(struct h1_body *body, uint8_t byte)
 
 static enum h1_body_state on_size_byte(struct h1_body *body, uint8_t byte)
 {
-	int value = chunk_hex_value(byte);
+	int value = http_hex_value(byte);
 
 	if (value < 0)
 		return body->n_digits ? after_chunk_size(body, byte)

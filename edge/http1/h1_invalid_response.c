@@ -5,6 +5,8 @@
  */
 #include "edge/http1/h1_invalid_response.h"
 
+#include <ctype.h>
+
 #include "core/base/obj.h"
 #include "edge/http/http_char.h"
 
@@ -18,16 +20,6 @@ struct repair {
 	bool has_length;
 	uint64_t length;
 };
-
-static bool repair_is_blank(uint8_t byte)
-{
-	return byte == ' ' || byte == '\t';
-}
-
-static bool repair_is_digit(uint8_t byte)
-{
-	return byte >= '0' && byte <= '9';
-}
 
 /* Also true for a line of which only the first bytes have arrived. */
 static bool may_be_status_line(struct span line)
@@ -101,17 +93,16 @@ static void repair_status_line(struct repair *repair, struct span line)
 	struct span rest = span_trim(span_from(line, 8));
 	uint64_t status;
 
-	if (line.len < 12 || !repair_is_digit(line.at[5]) || line.at[5] == '0' ||
-	    line.at[6] != '.' || !repair_is_digit(line.at[7]) || !repair_is_blank(line.at[8]) ||
+	if (line.len < 12 || !isdigit(line.at[5]) || line.at[5] == '0' || line.at[6] != '.' ||
+	    !isdigit(line.at[7]) || !isblank(line.at[8]) ||
 	    !span_to_u64(span_first(rest, 3), 999, &status) || status < 100 ||
-	    (rest.len > 3 && !repair_is_blank(rest.at[3]))) {
+	    (rest.len > 3 && !isblank(rest.at[3]))) {
 		repair_flag(repair, HTTP_ERROR_STATUS);
 		return;
 	}
 	if (line.at[5] != '1')
 		repair_flag(repair, HTTP_ERROR_VERSION);
-	if (line.at[8] != ' ' || repair_is_blank(line.at[9]) ||
-	    (line.len > 12 && line.at[12] != ' '))
+	if (line.at[8] != ' ' || isblank(line.at[9]) || (line.len > 12 && line.at[12] != ' '))
 		repair_flag(repair, HTTP_ERROR_STATUS_SPACING);
 	repair->is_1_0 = span_starts(line, SPAN_LIT("HTTP/1.0"));
 	repair_put(repair, repair->is_1_0 ? SPAN_LIT("HTTP/1.0 ") : SPAN_LIT("HTTP/1.1 "));
@@ -243,7 +234,7 @@ static void repair_lines(struct repair *repair, struct span input)
 				repair_flag(repair, HTTP_ERROR_EMPTY_FIRST_LINE);
 		} else if (!has_status) {
 			repair_status_line(repair, line);
-		} else if (repair_is_blank(line.at[0])) {
+		} else if (isblank(line.at[0])) {
 			repair_folded_line(repair, line);
 		} else {
 			repair_header(repair, line);

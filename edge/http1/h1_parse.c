@@ -14,18 +14,6 @@
 
 /* ---- header lines (RFC 9112 5) ---- */
 
-/* TE lists transfer codings and the keyword "trailers" (RFC 9110 10.1.4). */
-static bool te_has_trailers(struct span value)
-{
-	struct span part;
-
-	while (span_cut(&value, ',', &part)) {
-		if (span_ieq(span_trim(part), SPAN_LIT("trailers")))
-			return true;
-	}
-	return false;
-}
-
 /* "timeout=5, max=100". The lowest timeout counts. */
 static void parse_keep_alive(struct http_head *head, struct span value)
 {
@@ -91,7 +79,8 @@ static int save_special_header(struct h1_special *special, struct http_head *hea
 		parse_keep_alive(head, header.value);
 		return H1_PARSED;
 	case HTTP_NAME_TE:
-		special->takes_trailers |= te_has_trailers(header.value);
+		/* TE lists transfer codings and the keyword "trailers" (RFC 9110 10.1.4). */
+		special->takes_trailers |= http_list_has(header.value, SPAN_LIT("trailers"));
 		return H1_PARSED;
 	default: /* the others are dropped unread */
 		return H1_PARSED;

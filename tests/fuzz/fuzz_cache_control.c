@@ -94,9 +94,9 @@ static void lists_check(const struct cache_control *control)
 {
 	struct span rest = control->no_cache_names, name;
 
-	MUST(!cache_control_lists(SPAN_NONE, SPAN_LIT("a")));
+	MUST(!http_list_has(SPAN_NONE, SPAN_LIT("a")));
 	while (span_cut(&rest, ',', &name))
-		MUST(cache_control_lists(control->no_cache_names, span_trim(name)));
+		MUST(http_list_has(control->no_cache_names, span_trim(name)));
 }
 
 static void targeted_check(struct span text)

@@ -241,7 +241,7 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 	int r = fill_learn_vary(fill, head, &vary);
 	/* A stored head already has the proxy headers. */
 	if (r == 0 && !body_of && !fill_peer_has_object(fill->peer))
-		r = forward_response(fill->config->forward, head, &fill->arena);
+		r = forward_add_via(fill->config->forward, head, &fill->arena);
 	if (r == 0)
 		r = cache_rules_strip(fill->rules, head, &fill->arena, &stripped);
 	if (r < 0)

@@ -26,7 +26,7 @@ bool partial_is_signed(const struct http_head *request)
 	if (scheme.len < rest.len && !span_ieq(scheme, SPAN_LIT("Basic")) &&
 	    !span_ieq(scheme, SPAN_LIT("Bearer")) && !span_ieq(scheme, SPAN_LIT("Token")))
 		return true;
-	return key_has_header(request, SPAN_LIT("Signature"));
+	return http_head_find_other(request, SPAN_LIT("Signature")) != NULL;
 }
 
 bool partial_has_range(const struct http_head *request)

@@ -19,11 +19,9 @@ static const struct span accept_name = { (const uint8_t *)"Sec-WebSocket-Accept"
 
 static struct span websocket_header(const struct http_head *head, struct span name)
 {
-	for (uint16_t i = 0; i < head->n_headers; i++) {
-		if (span_ieq(head->headers[i].name, name))
-			return head->headers[i].value;
-	}
-	return SPAN_NONE;
+	const struct http_header *header = http_head_find_other(head, name);
+
+	return header ? header->value : SPAN_NONE;
 }
 
 static bool upgrade_is_allowed(const struct route_proxy_conf *proxy, struct span protocol)

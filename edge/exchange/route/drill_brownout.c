@@ -20,13 +20,9 @@ uint64_t brownout_drill_client(const struct exchange *x)
 	    !atomic_load_explicit(&x->config->brownouts[exchange_service_at(x)].has_origin_fault,
 				  memory_order_relaxed))
 		return 0;
-	for (size_t i = 0; i < x->request->n_headers; i++) {
-		const struct http_header *header = &x->request->headers[i];
-
-		if (span_ieq(header->name, SPAN_LIT("Meridian-Drill-Client")))
-			return hash_fixed(header->value, 0);
-	}
-	return 0;
+	const struct http_header *header =
+		http_head_find_other(x->request, SPAN_LIT("Meridian-Drill-Client"));
+	return header ? hash_fixed(header->value, 0) : 0;
 }
 
 struct brownout_delay {

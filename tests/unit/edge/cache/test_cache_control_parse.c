@@ -151,10 +151,10 @@ static void lines_add_up(void **state)
 static void names_are_found_in_lists(void **state)
 {
 	(void)state;
-	assert_true(cache_control_lists(SPAN_LIT("Set-Cookie, X-A"), SPAN_LIT("x-a")));
-	assert_true(cache_control_lists(SPAN_LIT("Set-Cookie"), SPAN_LIT("set-cookie")));
-	assert_false(cache_control_lists(SPAN_LIT("Set-Cookie2"), SPAN_LIT("set-cookie")));
-	assert_false(cache_control_lists(SPAN_NONE, SPAN_LIT("x")));
+	assert_true(http_list_has(SPAN_LIT("Set-Cookie, X-A"), SPAN_LIT("x-a")));
+	assert_true(http_list_has(SPAN_LIT("Set-Cookie"), SPAN_LIT("set-cookie")));
+	assert_false(http_list_has(SPAN_LIT("Set-Cookie2"), SPAN_LIT("set-cookie")));
+	assert_false(http_list_has(SPAN_NONE, SPAN_LIT("x")));
 }
 
 int main(void)

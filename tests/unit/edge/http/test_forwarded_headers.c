@@ -287,7 +287,7 @@ static void response_gets_our_via_behind_the_others(void **state)
 	stage_open(&stage);
 	stage.request.version_minor = 0; /* as if it were an old origin's response */
 	assert_int_equal(http_head_add(&stage.request, HTTP_NAME_VIA, SPAN_LIT("1.1 inner")), 0);
-	assert_int_equal(forward_response(&usual, &stage.request, &stage.arena), 0);
+	assert_int_equal(forward_add_via(&usual, &stage.request, &stage.arena), 0);
 	assert_int_equal(stage.request.n_headers, 2);
 	assert_true(span_eq(stage.request.headers[1].value, SPAN_LIT("1.0 edge")));
 	stage_close(&stage);
