@@ -148,7 +148,8 @@ static void on_try_interim(void *arg, const struct http_head *head)
 	if (head->status == 100 || fetch_other_try(fetch->try))
 		return;
 	fetch->sent_interim = true;
-	fetch->events->on_interim(fetch->subscriber, head);
+	if (fetch->events->on_interim)
+		fetch->events->on_interim(fetch->subscriber, head);
 }
 
 static void try_record_response(struct fetch_try *try, unsigned status)
@@ -210,6 +211,7 @@ static void on_try_pipe(void *arg, struct splice_pipe *pipe)
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
 	MUST(fetch->state == FETCH_BODY);
+	MUST(fetch->events->on_pipe);
 	fetch->events->on_pipe(fetch->subscriber, pipe);
 }
 
@@ -218,7 +220,8 @@ static void on_try_trailers(void *arg, const struct http_head *trailers)
 	struct fetch *fetch = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND)->fetch;
 
 	MUST(fetch->state == FETCH_BODY);
-	fetch->events->on_trailers(fetch->subscriber, trailers);
+	if (fetch->events->on_trailers)
+		fetch->events->on_trailers(fetch->subscriber, trailers);
 }
 
 static void on_try_writable(void *arg)

@@ -35,6 +35,8 @@ struct fetch_fallback {
 	bool is_write;
 };
 
+/* on_interim and on_trailers may be NULL, as may on_ready if the request has no body, and on_pipe
+ * without fetch_use_pipes(). */
 struct fetch_events {
 	/* A 1xx response other than 100, which the edge never requests. Borrowed for the call. */
 	void (*on_interim)(void *subscriber, const struct http_head *head);

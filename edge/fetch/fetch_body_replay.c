@@ -117,7 +117,7 @@ void fetch_body_pump(struct fetch *fetch)
 	if (r < 0) {
 		fetch_try_cancel(fetch->try, POOL_CANCELLED);
 		fetch_fail(fetch, REASON_MEMORY);
-	} else if (drained && !fetch->body.complete) {
+	} else if (drained && !fetch->body.complete && fetch->events->on_ready) {
 		fetch->events->on_ready(fetch->subscriber);
 	}
 }

@@ -361,19 +361,19 @@ static void duplex_on_deadline(struct conn *conn, void *arg)
 		duplex_continue(duplex);
 }
 
-static void duplex_on_unexpected(struct conn *conn, void *arg)
+static void tcp_on_unexpected(struct conn *conn, void *arg)
 {
 	(void)conn;
 	(void)arg;
-	UNREACHABLE(); /* both are open */
+	UNREACHABLE(); /* the connection is open, and waits only for events that have a handler */
 }
 
 static const struct conn_events events = {
-	.on_open = duplex_on_unexpected,
+	.on_open = tcp_on_unexpected,
 	.on_readable = duplex_on_readable,
 	.on_writable = duplex_on_writable,
 	.on_deadline = duplex_on_deadline,
-	.on_failed = duplex_on_unexpected,
+	.on_failed = tcp_on_unexpected,
 };
 
 static void direction_init(const struct tcp_duplex *duplex, struct tcp_direction *dir,
@@ -812,19 +812,12 @@ static void on_hello_deadline(struct conn *conn, void *arg)
 	relay_end(OBJ_CAST(struct tcp_relay, arg, RELAY_KIND), REASON_CLIENT_HEAD_TIMEOUT);
 }
 
-static void relay_on_unexpected(struct conn *conn, void *arg)
-{
-	(void)conn;
-	(void)arg;
-	UNREACHABLE(); /* it is open, and nothing waits to be written */
-}
-
 static const struct conn_events hello_events = {
-	.on_open = relay_on_unexpected,
+	.on_open = tcp_on_unexpected,
 	.on_readable = on_hello_readable,
-	.on_writable = relay_on_unexpected,
+	.on_writable = tcp_on_unexpected,
 	.on_deadline = on_hello_deadline,
-	.on_failed = relay_on_unexpected,
+	.on_failed = tcp_on_unexpected,
 };
 
 int tcp_relay_begin(struct tcp_relays *relays, struct worker_config *config,

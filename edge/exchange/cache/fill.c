@@ -569,26 +569,11 @@ void fill_time_out(struct fill *fill)
 	on_fill_failed(fill, REASON_ORIGIN_FIRST_BYTE);
 }
 
-static void on_fill_pipe(void *arg, struct splice_pipe *pipe)
-{
-	(void)arg;
-	(void)pipe;
-	UNREACHABLE(); /* a fill uses no pipes */
-}
-
-static void on_fill_ready(void *arg)
-{
-	(void)arg;
-	UNREACHABLE(); /* the request has no body */
-}
-
 static const struct fetch_events fill_events = {
 	.on_interim = on_fill_interim,
 	.on_head = fill_on_head,
 	.on_body = fill_body_on_data,
-	.on_pipe = on_fill_pipe,
 	.on_trailers = fill_body_on_trailers,
-	.on_ready = on_fill_ready,
 	.on_failed = on_fill_failed,
 };
 

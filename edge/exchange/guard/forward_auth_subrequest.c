@@ -34,12 +34,6 @@ static void auth_end_soon(struct auth_request *auth, const struct http_head *res
 	loop_defer_soon(auth->ctx->loop, &auth->task);
 }
 
-static void on_auth_interim(void *arg, const struct http_head *head)
-{
-	(void)arg;
-	(void)head;
-}
-
 static void on_auth_head(void *arg, struct http_head *head, bool end)
 {
 	struct auth_request *auth = OBJ_CAST(struct auth_request, arg, AUTH_REQUEST_KIND);
@@ -61,24 +55,6 @@ static void on_auth_body(void *arg, struct chain *body, bool end)
 		auth_end_soon(auth, auth->response);
 }
 
-static void on_auth_pipe(void *arg, struct splice_pipe *pipe)
-{
-	(void)arg;
-	(void)pipe;
-	UNREACHABLE(); /* it uses no pipes */
-}
-
-static void on_auth_trailers(void *arg, const struct http_head *trailers)
-{
-	(void)arg;
-	(void)trailers;
-}
-
-static void on_auth_ready(void *arg)
-{
-	(void)arg; /* there is no body */
-}
-
 static void on_auth_failed(void *arg, enum close_reason reason)
 {
 	(void)reason;
@@ -86,12 +62,8 @@ static void on_auth_failed(void *arg, enum close_reason reason)
 }
 
 static const struct fetch_events auth_request_events = {
-	.on_interim = on_auth_interim,
 	.on_head = on_auth_head,
 	.on_body = on_auth_body,
-	.on_pipe = on_auth_pipe,
-	.on_trailers = on_auth_trailers,
-	.on_ready = on_auth_ready,
 	.on_failed = on_auth_failed,
 };
 

@@ -80,12 +80,6 @@ static void mirror_end_soon(struct mirror *mirror)
 
 /* ---- fetch events ---- */
 
-static void on_mirror_interim(void *arg, const struct http_head *head)
-{
-	(void)arg;
-	(void)head;
-}
-
 static void on_mirror_head(void *arg, struct http_head *head, bool end)
 {
 	struct mirror *mirror = OBJ_CAST(struct mirror, arg, MIRROR_KIND);
@@ -105,19 +99,6 @@ static void on_mirror_body(void *arg, struct chain *body, bool end)
 	chain_clear(body);
 	if (end || mirror->response_bytes > MAX_RESPONSE_BYTES)
 		mirror_end_soon(mirror);
-}
-
-static void on_mirror_pipe(void *arg, struct splice_pipe *pipe)
-{
-	(void)arg;
-	(void)pipe;
-	UNREACHABLE(); /* a mirror uses no pipes */
-}
-
-static void on_mirror_trailers(void *arg, const struct http_head *trailers)
-{
-	(void)arg;
-	(void)trailers;
 }
 
 static void on_mirror_ready(void *arg)
@@ -149,11 +130,8 @@ static void on_mirror_failed(void *arg, enum close_reason reason)
 }
 
 static const struct fetch_events mirror_events = {
-	.on_interim = on_mirror_interim,
 	.on_head = on_mirror_head,
 	.on_body = on_mirror_body,
-	.on_pipe = on_mirror_pipe,
-	.on_trailers = on_mirror_trailers,
 	.on_ready = on_mirror_ready,
 	.on_failed = on_mirror_failed,
 };
