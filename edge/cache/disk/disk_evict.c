@@ -9,6 +9,7 @@
  */
 #include "edge/cache/disk/disk_priv.h"
 
+#include <bsd/sys/endian.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -126,7 +127,7 @@ static bool split_verified_body(const uint8_t *bytes, const struct disk_entry *e
 	for (; (len = disk_block_bytes(entry->body_bytes, n)) > 0; n++) {
 		const uint8_t *at = bytes + disk_block_at(entry->head_bytes, n);
 		spans[n] = span_of(at + DISK_SUM_BYTES, len);
-		if (disk_sum_read(at) != disk_block_sum(seed, n, spans[n]))
+		if (le64dec(at) != disk_block_sum(seed, n, spans[n]))
 			return false;
 	}
 	*ret_n = n;

@@ -4,7 +4,7 @@
  */
 #include "edge/cache/disk/disk_format.h"
 
-#include <endian.h>
+#include <bsd/sys/endian.h>
 
 #include "core/base/hash.h"
 #include "core/base/must.h"
@@ -17,44 +17,6 @@ enum {
 	BODY_BITS = 40, /* an entry's lengths: body, then head, then the tombstone bit */
 	HEAD_BITS = 19,
 };
-
-static void disk_put_le32(uint8_t *to, uint32_t value)
-{
-	value = htole32(value);
-	memcpy(to, &value, sizeof(value));
-}
-
-static void disk_put_le64(uint8_t *to, uint64_t value)
-{
-	value = htole64(value);
-	memcpy(to, &value, sizeof(value));
-}
-
-static uint32_t disk_get_le32(const uint8_t *from)
-{
-	uint32_t value;
-
-	memcpy(&value, from, sizeof(value));
-	return le32toh(value);
-}
-
-static uint64_t disk_get_le64(const uint8_t *from)
-{
-	uint64_t value;
-
-	memcpy(&value, from, sizeof(value));
-	return le64toh(value);
-}
-
-void disk_sum_write(uint8_t *to, uint64_t sum)
-{
-	disk_put_le64(to, sum);
-}
-
-uint64_t disk_sum_read(const uint8_t *from)
-{
-	return disk_get_le64(from);
-}
 
 uint64_t disk_record_bytes(uint32_t head_bytes, uint64_t body_bytes)
 {
@@ -83,9 +45,9 @@ uint64_t disk_seed(uint64_t salt, uint32_t segment, uint64_t offset)
 {
 	uint8_t place[20];
 
-	disk_put_le64(place, salt);
-	disk_put_le64(place + 8, offset);
-	disk_put_le32(place + 16, segment);
+	le64enc(place, salt);
+	le64enc(place + 8, offset);
+	le32enc(place + 16, segment);
 	return hash_fixed(span_of(place, sizeof(place)), salt);
 }
 
@@ -104,13 +66,13 @@ void disk_header_write(uint8_t to[DISK_HEADER_BYTES], const struct disk_entry *e
 {
 	memset(to, 0, DISK_HEADER_BYTES);
 	memcpy(to, header_magic, sizeof(header_magic));
-	disk_put_le32(to + 4, entry->is_tombstone ? FLAG_TOMBSTONE : 0);
+	le32enc(to + 4, entry->is_tombstone ? FLAG_TOMBSTONE : 0);
 	memcpy(to + 8, entry->id.bytes, DISK_ID_BYTES);
-	disk_put_le64(to + 24, entry->seq);
-	disk_put_le64(to + 32, entry->body_bytes);
-	disk_put_le32(to + 40, entry->head_bytes);
-	disk_put_le64(to + 48, head_sum);
-	disk_put_le64(to + 56, hash_fixed(span_of(to, 56), seed));
+	le64enc(to + 24, entry->seq);
+	le64enc(to + 32, entry->body_bytes);
+	le32enc(to + 40, entry->head_bytes);
+	le64enc(to + 48, head_sum);
+	le64enc(to + 56, hash_fixed(span_of(to, 56), seed));
 }
 
 bool disk_header_read(struct span bytes, uint64_t seed, struct disk_entry *ret_entry,
@@ -120,19 +82,19 @@ bool disk_header_read(struct span bytes, uint64_t seed, struct disk_entry *ret_e
 	struct disk_entry entry = { .segment = 0 };
 
 	if (bytes.len < DISK_HEADER_BYTES || memcmp(at, header_magic, sizeof(header_magic)) != 0 ||
-	    disk_get_le64(at + 56) != hash_fixed(span_of(at, 56), seed))
+	    le64dec(at + 56) != hash_fixed(span_of(at, 56), seed))
 		return false;
-	uint32_t flags = disk_get_le32(at + 4);
+	uint32_t flags = le32dec(at + 4);
 	memcpy(entry.id.bytes, at + 8, DISK_ID_BYTES);
-	entry.seq = disk_get_le64(at + 24);
-	entry.body_bytes = disk_get_le64(at + 32);
-	entry.head_bytes = disk_get_le32(at + 40);
+	entry.seq = le64dec(at + 24);
+	entry.body_bytes = le64dec(at + 32);
+	entry.head_bytes = le32dec(at + 40);
 	entry.is_tombstone = flags & FLAG_TOMBSTONE;
 	if ((flags & ~(uint32_t)FLAG_TOMBSTONE) || entry.head_bytes > DISK_HEAD_BYTES_MAX ||
 	    entry.body_bytes > DISK_BODY_BYTES_MAX)
 		return false;
 	*ret_entry = entry;
-	*ret_head_sum = disk_get_le64(at + 48);
+	*ret_head_sum = le64dec(at + 48);
 	return true;
 }
 
@@ -144,21 +106,21 @@ void disk_entry_write(struct buf *to, const struct disk_entry *entry)
 		return;
 	MUST(entry->offset % DISK_ALIGN_BYTES == 0 && entry->body_bytes <= DISK_BODY_BYTES_MAX);
 	memcpy(at, entry->id.bytes, DISK_ID_BYTES);
-	disk_put_le64(at + 16, entry->seq);
-	disk_put_le64(at + 24, entry->body_bytes | (uint64_t)entry->head_bytes << BODY_BITS |
-				       (uint64_t)entry->is_tombstone << (BODY_BITS + HEAD_BITS));
-	disk_put_le64(at + 32, entry->offset);
+	le64enc(at + 16, entry->seq);
+	le64enc(at + 24, entry->body_bytes | (uint64_t)entry->head_bytes << BODY_BITS |
+				 (uint64_t)entry->is_tombstone << (BODY_BITS + HEAD_BITS));
+	le64enc(at + 32, entry->offset);
 	buf_grew(to, DISK_ENTRY_BYTES);
 }
 
 bool disk_entry_read(const uint8_t from[DISK_ENTRY_BYTES], uint32_t segment, uint64_t end,
 		     struct disk_entry *ret_entry)
 {
-	uint64_t lengths = disk_get_le64(from + 24);
+	uint64_t lengths = le64dec(from + 24);
 	struct disk_entry entry = {
-		.seq = disk_get_le64(from + 16),
+		.seq = le64dec(from + 16),
 		.body_bytes = lengths & ((UINT64_C(1) << BODY_BITS) - 1),
-		.offset = disk_get_le64(from + 32),
+		.offset = le64dec(from + 32),
 		.segment = segment,
 		.head_bytes = (uint32_t)(lengths >> BODY_BITS & ((1U << HEAD_BITS) - 1)),
 		.is_tombstone = lengths >> (BODY_BITS + HEAD_BITS) & 1,
@@ -183,11 +145,10 @@ void disk_trailer_write(uint8_t to[DISK_TRAILER_BYTES], const struct disk_traile
 {
 	memset(to, 0, DISK_TRAILER_BYTES);
 	memcpy(to, trailer_magic, sizeof(trailer_magic));
-	disk_put_le64(to + 8, trailer->entries_at);
-	disk_put_le64(to + 16, trailer->entries_sum);
-	disk_put_le32(to + 24, trailer->n_entries);
-	disk_put_le64(to + 56,
-		      hash_fixed(span_of(to, 56), disk_seed(salt, segment, UINT64_MAX - 1)));
+	le64enc(to + 8, trailer->entries_at);
+	le64enc(to + 16, trailer->entries_sum);
+	le32enc(to + 24, trailer->n_entries);
+	le64enc(to + 56, hash_fixed(span_of(to, 56), disk_seed(salt, segment, UINT64_MAX - 1)));
 }
 
 bool disk_trailer_read(struct span bytes, uint64_t salt, uint32_t segment, uint64_t file_bytes,
@@ -197,13 +158,13 @@ bool disk_trailer_read(struct span bytes, uint64_t salt, uint32_t segment, uint6
 
 	if (bytes.len != DISK_TRAILER_BYTES ||
 	    memcmp(at, trailer_magic, sizeof(trailer_magic)) != 0 ||
-	    disk_get_le64(at + 56) !=
+	    le64dec(at + 56) !=
 		    hash_fixed(span_of(at, 56), disk_seed(salt, segment, UINT64_MAX - 1)))
 		return false;
 	const struct disk_trailer trailer = {
-		.entries_at = disk_get_le64(at + 8),
-		.entries_sum = disk_get_le64(at + 16),
-		.n_entries = disk_get_le32(at + 24),
+		.entries_at = le64dec(at + 8),
+		.entries_sum = le64dec(at + 16),
+		.n_entries = le32dec(at + 24),
 	};
 	uint64_t tail_bytes = (uint64_t)trailer.n_entries * DISK_ENTRY_BYTES + DISK_TRAILER_BYTES;
 	if (trailer.n_entries > DISK_SEGMENT_RECORDS_MAX || tail_bytes > file_bytes ||
@@ -217,9 +178,9 @@ void disk_store_write(uint8_t to[DISK_STORE_BYTES], const struct disk_store *sto
 {
 	memset(to, 0, DISK_STORE_BYTES);
 	memcpy(to, store_magic, sizeof(store_magic));
-	disk_put_le64(to + 8, store->salt);
-	disk_put_le64(to + 16, store->floor);
-	disk_put_le64(to + 32, hash_fixed(span_of(to, 32), store->salt));
+	le64enc(to + 8, store->salt);
+	le64enc(to + 16, store->floor);
+	le64enc(to + 32, hash_fixed(span_of(to, 32), store->salt));
 }
 
 bool disk_store_read(struct span bytes, struct disk_store *ret_store)
@@ -228,9 +189,8 @@ bool disk_store_read(struct span bytes, struct disk_store *ret_store)
 
 	if (bytes.len != DISK_STORE_BYTES || memcmp(at, store_magic, sizeof(store_magic)) != 0)
 		return false;
-	struct disk_store store = { .salt = disk_get_le64(at + 8),
-				    .floor = disk_get_le64(at + 16) };
-	if (disk_get_le64(at + 32) != hash_fixed(span_of(at, 32), store.salt))
+	struct disk_store store = { .salt = le64dec(at + 8), .floor = le64dec(at + 16) };
+	if (le64dec(at + 32) != hash_fixed(span_of(at, 32), store.salt))
 		return false;
 	*ret_store = store;
 	return true;

@@ -46,8 +46,6 @@ size_t disk_block_bytes(uint64_t body_bytes, uint64_t i);
 uint64_t disk_seed(uint64_t salt, uint32_t segment, uint64_t offset);
 uint64_t disk_head_sum(uint64_t seed, struct span head);
 uint64_t disk_block_sum(uint64_t seed, uint64_t i, struct span bytes);
-void disk_sum_write(uint8_t *to, uint64_t sum);
-uint64_t disk_sum_read(const uint8_t *from);
 
 void disk_header_write(uint8_t to[DISK_HEADER_BYTES], const struct disk_entry *entry, uint64_t seed,
 		       uint64_t head_sum);

@@ -9,6 +9,7 @@
  */
 #include "edge/cache/disk/disk_priv.h"
 
+#include <bsd/sys/endian.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -170,7 +171,7 @@ static int disk_read_verify(struct disk_read *read, const struct read_extent *ex
 	if (r != 0 || extent->body_bytes == 0)
 		return err_pass(r);
 	read->body = span_of(sum + DISK_SUM_BYTES, extent->body_bytes);
-	if (disk_sum_read(sum) != disk_block_sum(seed, read->number, read->body))
+	if (le64dec(sum) != disk_block_sum(seed, read->number, read->body))
 		return err_new(-EBADMSG);
 	return 0;
 }

@@ -7,6 +7,7 @@
  * fdatasync confirms its drops. Any error closes the store; unconfirmed drops wait for the
  * reopening.
  */
+#include <bsd/sys/endian.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -218,7 +219,7 @@ static int disk_log_stage_body(struct disk *disk, const struct disk_record *reco
 			body_cursor_copy(&body, at + DISK_SUM_BYTES, len);
 		if (r < 0)
 			return err_pass(r);
-		disk_sum_write(at, disk_block_sum(seed, i, span_of(at + DISK_SUM_BYTES, len)));
+		le64enc(at, disk_block_sum(seed, i, span_of(at + DISK_SUM_BYTES, len)));
 	}
 	return 0;
 }
