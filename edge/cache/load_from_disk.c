@@ -206,11 +206,13 @@ bool cache_load_begin(const struct cache_load_setup *setup)
 	load->key.text = span_of(load->text, setup->key.text.len);
 	memcpy(load->text, setup->key.text.at, setup->key.text.len);
 	const struct disk_reader reader = {
-		.mailbox = setup->mailbox, .fn = on_disk_block, .arg = load, .reads_once = true
+		.mailbox = setup->mailbox,
+		.fn = on_disk_block,
+		.arg = load,
+		.reads_once = true,
+		.head_only = setup->head_only,
 	};
-	int r = setup->head_only ? disk_get_head(cache->disk, &id, &reader, &load->read)
-				 : disk_get(cache->disk, &id, &reader, &load->read);
-	if (r != DISK_GET_STARTED) {
+	if (disk_get(cache->disk, &id, &reader, &load->read) != DISK_GET_STARTED) {
 		free(load);
 		return false;
 	}

@@ -148,6 +148,7 @@ struct disk_reader {
 	/* The caller never calls disk_read_more() for a record of one block. If such a record is in
 	 * the page cache, the calling thread then reads it. The callback still runs later. */
 	bool reads_once;
+	bool head_only; /* the first callback gets no body bytes */
 };
 
 enum disk_get_outcome {
@@ -160,9 +161,6 @@ enum disk_get_outcome {
  * -ENOMEM. */
 int disk_get(struct disk *disk, const struct disk_id *id, const struct disk_reader *reader,
 	     struct disk_read **ret_read);
-/* Like disk_get(), but the first callback gets no body bytes. */
-int disk_get_head(struct disk *disk, const struct disk_id *id, const struct disk_reader *reader,
-		  struct disk_read **ret_read);
 /* Requests the block that contains body offset `from`. Allowed once after each successful callback,
  * or from within it. */
 void disk_read_more(struct disk_read *read, uint64_t from);

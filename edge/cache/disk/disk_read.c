@@ -33,7 +33,6 @@ struct disk_read {
 	uint32_t epoch;
 	int fd; /* -1 before the first block */
 	struct disk_reader reader;
-	bool head_only;
 	/* The request and its result: */
 	STAILQ_ENTRY(disk_read) link;
 	struct mail mail;
@@ -133,8 +132,9 @@ static struct read_extent disk_read_extent(const struct disk_read *read)
 	uint64_t block_at = disk_block_at(entry->head_bytes, read->number);
 	bool is_first = read->fd < 0;
 	size_t head = is_first ? (size_t)block_at : 0;
-	size_t body =
-		is_first && read->head_only ? 0 : disk_block_bytes(entry->body_bytes, read->number);
+	size_t body = is_first && read->reader.head_only
+			      ? 0
+			      : disk_block_bytes(entry->body_bytes, read->number);
 
 	return (struct read_extent){ .at = entry->offset + block_at - head,
 				     .len = head + (body > 0 ? DISK_SUM_BYTES + body : 0),
@@ -248,9 +248,8 @@ static int disk_read_start(struct disk *disk, const struct disk_id *id, struct d
 	return DISK_GET_STARTED;
 }
 
-static int disk_read_begin(struct disk *disk, const struct disk_id *id,
-			   const struct disk_reader *reader, bool head_only,
-			   struct disk_read **ret_read)
+int disk_get(struct disk *disk, const struct disk_id *id, const struct disk_reader *reader,
+	     struct disk_read **ret_read)
 {
 	struct disk_found found;
 
@@ -262,7 +261,6 @@ static int disk_read_begin(struct disk *disk, const struct disk_id *id,
 	read->disk = disk;
 	read->fd = -1;
 	read->reader = *reader;
-	read->head_only = head_only;
 	read->mail.fn = on_disk_read_mail;
 	atomic_init(&read->phase, READ_PENDING);
 	pthread_mutex_lock(&disk->lock);
@@ -275,18 +273,6 @@ static int disk_read_begin(struct disk *disk, const struct disk_id *id,
 		OBJ_FREE(read);
 	}
 	return outcome;
-}
-
-int disk_get(struct disk *disk, const struct disk_id *id, const struct disk_reader *reader,
-	     struct disk_read **ret_read)
-{
-	return disk_read_begin(disk, id, reader, false, ret_read);
-}
-
-int disk_get_head(struct disk *disk, const struct disk_id *id, const struct disk_reader *reader,
-		  struct disk_read **ret_read)
-{
-	return disk_read_begin(disk, id, reader, true, ret_read);
 }
 
 void disk_read_more(struct disk_read *read, uint64_t from)
