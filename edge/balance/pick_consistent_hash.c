@@ -24,17 +24,10 @@ struct hash_ring {
 	unsigned shift;   /* extracts those bits from a 32-bit hash */
 };
 
-struct maglev {
-	uint32_t *entries;
-};
-
 struct chash {
 	uint32_t kind;
-	enum chash_kind algorithm;
-	union {
-		struct hash_ring ring;
-		struct maglev maglev;
-	};
+	struct hash_ring ring; /* zeroed if `maglev` is set */
+	uint32_t *maglev;      /* N_ENTRIES member indexes; NULL for a ring */
 };
 
 /* Returns the member's n-th hash. It depends only on the id, so all edges agree. */
@@ -156,14 +149,14 @@ struct permutation {
 	uint32_t credit;
 };
 
-static void maglev_claim_entry(struct maglev *maglev, struct permutation *perm, uint32_t member)
+static void maglev_claim_entry(uint32_t *entries, struct permutation *perm, uint32_t member)
 {
-	while (maglev->entries[perm->next] != UINT32_MAX)
+	while (entries[perm->next] != UINT32_MAX)
 		perm->next = (perm->next + perm->skip) % N_ENTRIES;
-	maglev->entries[perm->next] = member;
+	entries[perm->next] = member;
 }
 
-static void maglev_populate(struct maglev *maglev, struct permutation *perms,
+static void maglev_populate(uint32_t *entries, struct permutation *perms,
 			    const struct chash_member *members, size_t n_members)
 {
 	uint32_t max_weight = chash_max_weight(members, n_members);
@@ -174,31 +167,27 @@ static void maglev_populate(struct maglev *maglev, struct permutation *perms,
 		if (perms[i].credit < max_weight)
 			continue;
 		perms[i].credit -= max_weight;
-		maglev_claim_entry(maglev, &perms[i], (uint32_t)i);
+		maglev_claim_entry(entries, &perms[i], (uint32_t)i);
 		n_filled++;
 	}
 }
 
-static int maglev_init(struct maglev *maglev, const struct chash_member *members, size_t n_members)
+static int maglev_init(uint32_t **ret_entries, const struct chash_member *members, size_t n_members)
 {
 	CLEANUP(free_drop) struct permutation *perms = calloc(n_members, sizeof(*perms));
+	uint32_t *entries = calloc(N_ENTRIES, sizeof(*entries));
 
-	maglev->entries = calloc(N_ENTRIES, sizeof(*maglev->entries));
-	if (!maglev->entries || !perms)
+	*ret_entries = entries; /* the caller frees it, also after an error */
+	if (!entries || !perms)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < N_ENTRIES; i++)
-		maglev->entries[i] = UINT32_MAX;
+		entries[i] = UINT32_MAX;
 	for (size_t i = 0; i < n_members; i++) {
 		perms[i].next = (uint32_t)(chash_member_hash(&members[i], 1) % N_ENTRIES);
 		perms[i].skip = (uint32_t)(chash_member_hash(&members[i], 2) % (N_ENTRIES - 1)) + 1;
 	}
-	maglev_populate(maglev, perms, members, n_members);
+	maglev_populate(entries, perms, members, n_members);
 	return 0;
-}
-
-static uint32_t maglev_find(const struct maglev *maglev, uint64_t hash)
-{
-	return maglev->entries[hash % N_ENTRIES];
 }
 
 /* ---- either table ---- */
@@ -207,20 +196,12 @@ int chash_new(enum chash_kind kind, const struct chash_member *members, size_t n
 	      struct chash **ret_table)
 {
 	struct chash *table = OBJ_NEW(struct chash, CHASH_KIND);
-	int r = 0;
 
 	MUST(n_members > 0);
 	if (!table)
 		return err_new(-ENOMEM);
-	table->algorithm = kind;
-	switch (kind) {
-	case CHASH_RING:
-		r = hash_ring_init(&table->ring, members, n_members);
-		break;
-	case CHASH_MAGLEV:
-		r = maglev_init(&table->maglev, members, n_members);
-		break;
-	}
+	int r = kind == CHASH_RING ? hash_ring_init(&table->ring, members, n_members)
+				   : maglev_init(&table->maglev, members, n_members);
 	if (r < 0) {
 		chash_free(table);
 		return err_pass(r);
@@ -233,28 +214,18 @@ void chash_free(struct chash *table)
 {
 	if (!table)
 		return;
-	switch (table->algorithm) {
-	case CHASH_RING:
-		free(table->ring.points);
-		free(table->ring.starts);
-		break;
-	case CHASH_MAGLEV:
-		free(table->maglev.entries);
-		break;
-	}
+	free(table->ring.points);
+	free(table->ring.starts);
+	free(table->maglev);
 	OBJ_FREE(table);
 }
 
 uint32_t chash_find(const struct chash *table, uint64_t hash)
 {
 	MUST(table->kind == CHASH_KIND);
-	switch (table->algorithm) {
-	case CHASH_RING:
-		return hash_ring_find(&table->ring, hash);
-	case CHASH_MAGLEV:
-		return maglev_find(&table->maglev, hash);
-	}
-	UNREACHABLE();
+	if (table->maglev)
+		return table->maglev[hash % N_ENTRIES];
+	return hash_ring_find(&table->ring, hash);
 }
 
 /* ---- picking ---- */
