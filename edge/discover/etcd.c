@@ -297,17 +297,9 @@ static struct registry_tls_conf etcd_tls_conf(const struct discover_conf *conf)
 	return conf->etcd.tls;
 }
 
-static void etcd_set_conf(void *arg, const struct discover_conf *conf)
-{
-	struct etcd_state *state = arg;
-
-	state->conf = &conf->etcd;
-}
-
 static const struct registry_kind etcd_kind = {
 	.state_bytes = sizeof(struct etcd_state),
 	.init = etcd_init,
-	.set_conf = etcd_set_conf,
 	.build_request = etcd_build_request,
 	.relist = etcd_relist,
 	.parse = etcd_parse,

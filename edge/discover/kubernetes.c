@@ -511,19 +511,11 @@ struct registry_tls_conf kubernetes_tls_conf(const struct discover_conf *conf)
 	return tls;
 }
 
-static void kubernetes_set_conf(void *arg, const struct discover_conf *conf)
-{
-	struct kubernetes_state *state = arg;
-
-	state->conf = &conf->kubernetes;
-}
-
 static const struct registry_kind kubernetes_kind = {
 	.state_bytes = sizeof(struct kubernetes_state),
 	.init = kubernetes_init,
 	.fini = kubernetes_fini,
 	.resume = kubernetes_resume,
-	.set_conf = kubernetes_set_conf,
 	.build_request = kubernetes_build_request,
 	.relist = kubernetes_relist,
 	.parse = kubernetes_parse,

@@ -36,7 +36,8 @@ struct registry {
 	const struct registry_kind *type;
 	struct discover *discover;
 	const struct discover_setup *setup;
-	void *state; /* owned; private to `type` */
+	struct discover_conf conf; /* a shallow copy, at an address that `state` can keep */
+	void *state;               /* owned; private to `type` */
 	struct registry_entries entries, unready;
 	struct registry_request request;
 	struct http_call *fetch; /* NULL: none is in flight */
@@ -63,9 +64,9 @@ struct registry {
 
 struct registry_entry {
 	UT_hash_handle hh;
-	uint8_t *key; /* owned */
 	struct server_list list;
 	bool is_marked; /* until the next sweep */
+	uint8_t key[];
 };
 
 static void registry_entry_drop(struct registry_entries *entries, struct registry_entry *entry)
@@ -73,7 +74,6 @@ static void registry_entry_drop(struct registry_entries *entries, struct registr
 	TABLE_DELETE(entries->table, entry);
 	entries->n_servers -= entry->list.n;
 	server_list_fini(&entry->list);
-	free(entry->key);
 	free(entry);
 }
 
@@ -121,17 +121,14 @@ void registry_entries_sweep(struct registry_entries *entries)
 
 static struct registry_entry *registry_entry_new(struct registry_entries *entries, struct span key)
 {
-	struct registry_entry *entry = calloc(1, sizeof(*entry));
-	uint8_t *copy = malloc(key.len + 1);
+	struct registry_entry *entry = calloc(1, sizeof(*entry) + key.len);
 
-	if (entry && copy) {
-		if (key.len)
-			memcpy(copy, key.at, key.len);
-		entry->key = copy;
-		if (TABLE_ADD(entries->table, span_of(copy, key.len), entry))
-			return entry;
-	}
-	free(copy);
+	if (!entry)
+		return NULL;
+	if (key.len)
+		memcpy(entry->key, key.at, key.len);
+	if (TABLE_ADD(entries->table, span_of(entry->key, key.len), entry))
+		return entry;
 	free(entry);
 	return NULL;
 }
@@ -520,6 +517,7 @@ int registry_start(const struct registry_kind *kind, struct discover *discover,
 	registry->type = kind;
 	registry->discover = discover;
 	registry->setup = setup;
+	registry->conf = *setup->conf;
 	rng_seed_os(&registry->rng);
 	loop_timer_init(&registry->timer, setup->loop, on_registry_timer, registry);
 	buf_init(&registry->request.path, MAX_URL_BYTES);
@@ -528,7 +526,7 @@ int registry_start(const struct registry_kind *kind, struct discover *discover,
 	buf_init(&registry->url, MAX_URL_BYTES);
 	buf_init(&registry->line, MAX_TEXT_BYTES);
 	registry->entries.unready = &registry->unready;
-	kind->init(registry->state, setup->conf, &registry->entries);
+	kind->init(registry->state, &registry->conf, &registry->entries);
 	size_t n_known;
 	const struct origin_conf *known = discover_servers(discover, &n_known);
 	if (kind->resume && n_known)
@@ -563,5 +561,5 @@ void registry_adopt(void *source)
 {
 	struct registry *registry = OBJ_CAST(struct registry, source, REGISTRY_KIND);
 
-	registry->type->set_conf(registry->state, registry->setup->conf);
+	registry->conf = *registry->setup->conf;
 }

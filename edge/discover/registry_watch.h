@@ -60,11 +60,11 @@ static inline enum registry_outcome registry_error(char *reterr, const char *rea
 
 struct registry_kind {
 	size_t state_bytes;
-	/* `state` is zeroed. */
+	/* `state` is zeroed. `conf` stays valid, but a reload replaces its strings with equal ones.
+	 */
 	void (*init)(void *state, const struct discover_conf *conf,
 		     struct registry_entries *entries);
-	void (*set_conf)(void *state, const struct discover_conf *conf); /* to an equal one */
-	void (*fini)(void *state);                                       /* may be NULL */
+	void (*fini)(void *state); /* may be NULL */
 	/* After a reload or an upgrade: one of the servers in use. May be NULL. */
 	void (*resume)(void *state, const struct origin_conf *server);
 	/* A watch starts after the last change that was parsed. */
