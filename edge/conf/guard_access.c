@@ -102,15 +102,6 @@ static void access_certificate_check(struct conf *conf,
 			   "`fingerprints`: use separate rules");
 }
 
-static bool requests_client_certificates(const struct edge_conf *edge)
-{
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (edge->listeners[i].tls.client_certificate.set)
-			return true;
-	}
-	return false;
-}
-
 static void access_methods_check(struct conf *conf, const struct access_conf *access)
 {
 	spelling_fix_methods(access->methods, access->n_methods);
@@ -132,7 +123,7 @@ void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 	access_methods_check(conf, access);
 	match_variables_check(conf, access->variables, access->n_variables, MATCH_IN_GUARD);
 	access_certificate_check(conf, &access->certificate);
-	if (access->certificate.set && !requests_client_certificates(edge))
+	if (access->certificate.set && !listeners_summarize(edge).has_client_certificates)
 		conf_warn(conf, &access->certificate,
 			  "no listener asks clients for a certificate, so none ever sends one; set "
 			  "`tls.client_certificate` on the listener");
