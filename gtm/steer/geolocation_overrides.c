@@ -15,11 +15,6 @@
 
 enum { MAX_NODES = 1 << 24 };
 
-struct route_prefix { /* a network, and the index of its route */
-	struct prefix prefix;
-	uint32_t index;
-};
-
 struct geo_rules {
 	const struct geo_rule *list;
 	size_t n;
@@ -33,68 +28,32 @@ struct geo_rules {
 
 /* ---- the trees ---- */
 
-static bool bit_at(const struct prefix *prefix, unsigned depth)
+static uint32_t earlier_rule(uint32_t index, void *other)
 {
-	return prefix->ip[depth / 8] >> (7 - depth % 8) & 1;
+	return MIN(index, *(uint32_t *)other);
 }
 
-/* Moves the rules with a 1 at bit `depth` to the end, and returns the index of the first. */
-static size_t split_by_bit(struct route_prefix *rules, size_t n, unsigned depth)
-{
-	size_t n_zeros = 0;
-
-	for (size_t i = 0; i < n; i++) {
-		if (bit_at(&rules[i].prefix, depth))
-			continue;
-		struct route_prefix rule = rules[i];
-		rules[i] = rules[n_zeros];
-		rules[n_zeros++] = rule;
-	}
-	return n_zeros;
-}
-
-/* All rules share their first `depth` bits. `best` is the first route that covers that prefix. */
-static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *rules, size_t n,
-			       unsigned depth, uint32_t best, prefix_part *ret_part)
-{
-	prefix_part zero, one;
-	size_t deeper = 0;
-
-	for (size_t i = 0; i < n; i++) {
-		if (rules[i].prefix.bits == depth)
-			best = MIN(best, rules[i].index);
-		else
-			rules[deeper++] = rules[i];
-	}
-	if (deeper == 0) {
-		*ret_part = prefix_tree_leaf(best);
-		return 0;
-	}
-	size_t n_zeros = split_by_bit(rules, deeper, depth);
-	int r = build_route_subtree(tree, rules, n_zeros, depth + 1, best, &zero);
-	if (r == 0)
-		r = build_route_subtree(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best,
-					&one);
-	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
-}
-
+/* Shorter prefixes go first, so that an update replaces one leaf and never copies a subtree. */
 static int build_route_tree(const struct geo_rules *overrides, uint8_t ip_len,
-			    struct route_prefix *rules, struct prefix_tree **ret_tree)
+			    struct prefix_tree **ret_tree)
 {
-	prefix_part root;
-	size_t n = 0;
+	prefix_part root = prefix_tree_leaf(PREFIX_TREE_NONE);
+	int r = prefix_tree_new(MAX_NODES, ret_tree);
 
-	for (size_t i = 0; i < overrides->n; i++) {
-		const struct geo_rule *override = &overrides->list[i];
-		for (size_t k = 0; k < override->n_clients; k++) {
-			if (override->clients[k].len == ip_len)
-				rules[n++] =
-					(struct route_prefix){ override->clients[k], (uint32_t)i };
+	for (unsigned bits = 0; bits <= ip_len * 8u; bits++) {
+		for (uint32_t i = 0; i < overrides->n; i++) {
+			const struct geo_rule *rule = &overrides->list[i];
+			const struct prefix_mapper mapper = { earlier_rule, &i };
+
+			for (size_t k = 0; r == 0 && k < rule->n_clients; k++) {
+				const struct prefix *net = &rule->clients[k];
+
+				if (net->len == ip_len && net->bits == bits)
+					r = prefix_tree_update(*ret_tree, &root, net->ip, bits,
+							       mapper);
+			}
 		}
 	}
-	int r = prefix_tree_new(MAX_NODES, ret_tree);
-	if (r == 0)
-		r = build_route_subtree(*ret_tree, rules, n, 0, PREFIX_TREE_NONE, &root);
 	return r == 0 ? err_pass(prefix_tree_finish(*ret_tree, root)) : err_pass(r);
 }
 
@@ -102,19 +61,13 @@ int geo_rules_new(const struct geo_rule *list, size_t n, const struct country_ma
 		  struct geo_rules **ret_overrides)
 {
 	struct geo_rules *overrides = calloc(1, sizeof(*overrides));
-	size_t n_clients = 0;
 
-	for (size_t i = 0; i < n; i++)
-		n_clients += list[i].n_clients;
-	CLEANUP(free_drop) struct route_prefix *rules = calloc(n_clients + 1, sizeof(*rules));
-	if (!overrides || !rules) {
-		free(overrides);
+	if (!overrides)
 		return err_new(-ENOMEM);
-	}
 	*overrides = (struct geo_rules){ .list = list, .n = n, .countries = countries };
-	int r = build_route_tree(overrides, 4, rules, &overrides->v4);
+	int r = build_route_tree(overrides, 4, &overrides->v4);
 	if (r == 0)
-		r = build_route_tree(overrides, 16, rules, &overrides->v6);
+		r = build_route_tree(overrides, 16, &overrides->v6);
 	if (r < 0) {
 		geo_rules_free(overrides);
 		return err_pass(r);

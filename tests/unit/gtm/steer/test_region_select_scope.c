@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/conf/common_conf.h"
 #include "tests/unit/gtm/steer/world.h"
@@ -162,9 +163,51 @@ static void an_override_goes_before_what_is_nearest(void **state)
 	country_map_unref(map);
 }
 
+/* Random rules inside 10.0.0.0/24, against a scan of the list. */
+static void the_first_rule_wins_with_the_widest_scope(void **state)
+{
+	enum { N_RULES = 12, N_HOSTS = 256 };
+	struct prefix nets[N_RULES];
+	struct geo_rule list[N_RULES];
+	(void)state;
+
+	for (uint64_t round = 0; round < 200; round++) {
+		const struct geo_rule *first[N_HOSTS] = { NULL };
+		struct geo_rules *rules;
+
+		for (size_t i = N_RULES; i-- > 0;) {
+			uint64_t hash = hash_fixed(span_of(&i, sizeof(i)), round);
+			const struct prefix host = { { 10, 0, 0, (uint8_t)hash }, 4, 32 };
+
+			nets[i] = prefix_cut(host, (uint8_t)(25 + (hash >> 8) % 8));
+			list[i] = (struct geo_rule){ .clients = &nets[i], .n_clients = 1 };
+			for (unsigned k = 0; k < 1u << (32 - nets[i].bits); k++)
+				first[nets[i].ip[3] + k] = &list[i];
+		}
+		assert_int_equal(geo_rules_new(list, N_RULES, NULL, &rules), 0);
+		for (unsigned host = 0; host < N_HOSTS; host++) {
+			const uint8_t ip[] = { 10, 0, 0, (uint8_t)host };
+			const struct addr addr = addr_from_ip(span_of(ip, sizeof(ip)), 0);
+			const struct client_net client = client_net_of_addr(&addr);
+			unsigned widest = 0;
+			uint8_t depth;
+
+			for (unsigned other = 0; other < N_HOSTS; other++) {
+				if (first[other] != first[host])
+					widest = MAX(widest,
+						     (unsigned)__builtin_clz(other ^ host) + 1);
+			}
+			assert_ptr_equal(geo_rules_find(rules, &client, &depth), first[host]);
+			assert_int_equal(depth, widest);
+		}
+		geo_rules_free(rules);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_first_rule_wins_with_the_widest_scope),
 		cmocka_unit_test(failover_takes_the_first_that_is_up),
 		cmocka_unit_test(while_a_region_is_down_answers_live_shorter),
 		cmocka_unit_test(weights_share_clients_out_and_move_no_more_than_they_must),
