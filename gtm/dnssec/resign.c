@@ -201,8 +201,8 @@ static int renew_signature(void *arg, size_t i, struct parallel_scratch *scratch
 				     zone->nodes + renewal->rrsig_at, scratch));
 }
 
-static int resign_zone(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
-		       struct zone **ret_zone)
+int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
+		struct zone **ret_zone)
 {
 	struct resigning resigning = { .signer = signer };
 	int r = zone_copy(zone, &resigning.zone);
@@ -225,31 +225,13 @@ static int resign_zone(const struct zone *zone, const struct zone_signer *signer
 				  : parallel_for(resigning.list.len / sizeof(struct renewal),
 						 renew_signature, &resigning, signer->stop);
 	buf_fini(&resigning.list);
+	if (r == 0 && zone->static_zone)
+		r = zone_resign(zone->static_zone, signer, until_s, &resigning.zone->static_zone);
 	if (r < 0)
 		zone_free(resigning.zone);
 	else
 		*ret_zone = resigning.zone;
 	return err_pass(r);
-}
-
-int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
-		struct zone **ret_zone)
-{
-	const struct zone *static_zone = zone_static(zone);
-	struct zone *copy, *static_copy;
-	int r = resign_zone(zone, signer, until_s, &copy);
-
-	if (r == 0 && static_zone != zone) {
-		r = resign_zone(static_zone, signer, until_s, &static_copy);
-		if (r < 0)
-			zone_free(copy);
-		else
-			zone_adopt_static(copy, static_copy);
-	}
-	if (r < 0)
-		return err_pass(r);
-	*ret_zone = copy;
-	return 0;
 }
 
 /* ---- new keys: rebuilds the zone from the records that the signer did not generate ---- */
@@ -326,11 +308,12 @@ static void on_rekey_error(struct zone_pos pos, const char *reason, void *arg)
 		  kv_str("reason", reason));
 }
 
-static int rekey_zone(const struct zone *zone, const struct rekey_source *source,
-		      const struct zone_signer *signer, size_t n_steer, struct zone **ret_zone)
+int zone_rekey(const struct zone *zone, const struct rekey_source *source,
+	       const struct zone_signer *signer, struct zone **ret_zone)
 {
 	struct rekeying rekeying = { .zone = zone, .before = source->before };
 	struct zone_signer zone_signer = *signer;
+	struct zone *copy;
 	struct zone_builder *builder;
 	int r = zone_builder_new(zone_name(zone), &builder);
 
@@ -340,7 +323,7 @@ static int rekey_zone(const struct zone *zone, const struct rekey_source *source
 				     has_only_offered_keys(&rekeying, DNS_TYPE_CDS) &&
 				     has_only_offered_keys(&rekeying, DNS_TYPE_CDNSKEY);
 	r = zone_builder_add_zone(builder, zone, is_signer_record, &rekeying);
-	for (size_t i = 0; r == 0 && i < n_steer; i++) {
+	for (size_t i = 0; r == 0 && i < source->n_steer; i++) {
 		uint8_t name[ZONE_MAX_NAME];
 		size_t len = zone_name_from_text(source->steer[i].name, name);
 		r = zone_builder_steer(builder, span_of(name, len), &source->steer[i].steered);
@@ -351,28 +334,17 @@ static int rekey_zone(const struct zone *zone, const struct rekey_source *source
 	}
 	zone_signer.old = zone;
 	zone_builder_sign_by(builder, zone_sign, &zone_signer);
-	r = zone_builder_finish(builder, on_rekey_error, &rekeying, ret_zone);
-	if (r == 0)
-		(*ret_zone)->awaits_addresses = zone->awaits_addresses;
-	return err_pass(r);
-}
-
-int zone_rekey(const struct zone *zone, const struct rekey_source *source,
-	       const struct zone_signer *signer, struct zone **ret_zone)
-{
-	const struct zone *static_zone = zone_static(zone);
-	struct zone *copy, *static_copy;
-	int r = rekey_zone(zone, source, signer, source->n_steer, &copy);
-
-	if (r == 0 && static_zone != zone) {
-		r = rekey_zone(static_zone, source, signer, 0, &static_copy);
-		if (r < 0)
-			zone_free(copy);
-		else
-			zone_adopt_static(copy, static_copy);
-	}
+	r = zone_builder_finish(builder, on_rekey_error, &rekeying, &copy);
 	if (r < 0)
 		return err_pass(r);
-	*ret_zone = copy;
-	return 0;
+	copy->awaits_addresses = zone->awaits_addresses;
+	if (zone->static_zone) /* it has no steered names */
+		r = zone_rekey(zone->static_zone,
+			       &(struct rekey_source){ .before = source->before }, signer,
+			       &copy->static_zone);
+	if (r < 0)
+		zone_free(copy);
+	else
+		*ret_zone = copy;
+	return err_pass(r);
 }
