@@ -21,8 +21,7 @@ struct nsec_entry {
 
 struct nsec_chain {
 	struct signing *signing;
-	struct nsec_entry *entries; /* owned */
-	size_t n, cap;
+	struct buf entries; /* of struct nsec_entry */
 	struct arena maps;
 	struct span last; /* the previous key, to detect empty non-terminals */
 	bool is_hashed, is_online;
@@ -82,39 +81,25 @@ size_t sign_type_maps(struct signing *signing, const struct name_walk *name,
 	return canon_type_maps(types, list_nsec_types(&chain, name, types), maps);
 }
 
-static int grow_nsec_chain(struct nsec_chain *chain)
-{
-	size_t cap = chain->cap ? chain->cap * 2 : 64;
-
-	if (chain->n < chain->cap)
-		return 0;
-	struct nsec_entry *entries = reallocarray(chain->entries, cap, sizeof(*entries));
-	if (!entries)
-		return err_new(-ENOMEM);
-	chain->entries = entries;
-	chain->cap = cap;
-	return 0;
-}
-
 static int add_nsec_entry(struct nsec_chain *chain, struct span key, uint16_t *types,
 			  size_t n_types)
 {
 	static const struct nsec3_params default_params;
 	uint8_t maps[SIGN_MAX_MAPS], name[ZONE_MAX_NAME];
 	struct nsec_entry entry = { .key = key };
-	int r = grow_nsec_chain(chain);
+	int r = 0;
 
 	entry.types =
 		arena_copy(&chain->maps, span_of(maps, canon_type_maps(types, n_types, maps)));
-	if (r == 0 && !entry.types.at)
-		r = err_new(-ENOMEM);
-	if (r == 0 && chain->is_hashed)
+	if (!entry.types.at)
+		return err_new(-ENOMEM);
+	if (chain->is_hashed)
 		r = nsec3_hash(&default_params,
 			       span_of(name, sign_name_of(chain->signing, key, name)), entry.hash);
 	if (r < 0)
 		return err_pass(r);
-	chain->entries[chain->n++] = entry;
-	return 0;
+	buf_add(&chain->entries, span_of(&entry, sizeof(entry)));
+	return chain->entries.failed ? err_new(-ENOMEM) : 0;
 }
 
 /* An empty non-terminal gets an NSEC3 (RFC 5155 7.1), or with online denial an NSEC. */
@@ -222,14 +207,17 @@ static int add_nsec3param(struct signing *signing)
 
 static int link_nsec_chain(struct nsec_chain *chain)
 {
+	struct nsec_entry *entries = (void *)chain->entries.at;
+	size_t n = chain->entries.len / sizeof(*entries);
 	int r = 0;
 
 	if (chain->is_hashed)
-		qsort(chain->entries, chain->n, sizeof(*chain->entries), compare_nsec3_hashes);
-	for (size_t i = 0; r == 0 && i < chain->n; i++) {
-		const struct nsec_entry *next = &chain->entries[(i + 1) % chain->n];
-		r = chain->is_hashed ? add_nsec3(chain, &chain->entries[i], next)
-				     : add_nsec(chain, &chain->entries[i], next);
+		qsort(entries, n, sizeof(*entries), compare_nsec3_hashes);
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		const struct nsec_entry *next = &entries[(i + 1) % n];
+
+		r = chain->is_hashed ? add_nsec3(chain, &entries[i], next)
+				     : add_nsec(chain, &entries[i], next);
 	}
 	return err_pass(r);
 }
@@ -248,12 +236,13 @@ int sign_add_chain(struct signing *signing)
 	}
 	int r = chain.is_hashed ? add_nsec3param(signing) : 0;
 	arena_init(&chain.maps, SIZE_MAX);
+	buf_init(&chain.entries, SIZE_MAX);
 	const struct zone_item *items = zone_builder_sort(signing->builder, &n_items);
 	if (r == 0)
 		r = collect_nsec_names(&chain, items, n_items);
 	if (r == 0)
 		r = link_nsec_chain(&chain);
 	arena_fini(&chain.maps);
-	free(chain.entries);
+	buf_fini(&chain.entries);
 	return err_pass(r);
 }

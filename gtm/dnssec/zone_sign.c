@@ -174,39 +174,26 @@ struct sign_task {
 struct sign_tasks {
 	const struct signing *signing;
 	const struct zone_item *items;
-	struct sign_task *list; /* owned */
-	size_t n, cap;
+	struct buf list; /* of struct sign_task */
 	struct arena signatures;
 };
-
-static int add_sign_task(struct sign_tasks *tasks, const struct sign_task *task)
-{
-	if (tasks->n == tasks->cap) {
-		size_t cap = tasks->cap ? tasks->cap * 2 : 64;
-		struct sign_task *list = reallocarray(tasks->list, cap, sizeof(*list));
-		if (!list)
-			return err_new(-ENOMEM);
-		tasks->list = list;
-		tasks->cap = cap;
-	}
-	uint8_t *signature = arena_take_bytes(&tasks->signatures, dnskey_signature_len(task->key));
-	tasks->list[tasks->n] = *task;
-	tasks->list[tasks->n++].made.signature = signature;
-	return signature ? 0 : err_new(-ENOMEM);
-}
 
 static int list_rrset_tasks(struct sign_tasks *tasks, const struct zone_item *set, size_t n)
 {
 	const struct dnskeys *keys = tasks->signing->signer->keys;
 	struct sign_task task = { .first = (size_t)(set - tasks->items), .n = n };
-	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < keys->n; i++) {
+	for (size_t i = 0; i < keys->n; i++) {
 		task.key = &keys->keys[i];
-		if (rrsig_key_signs(task.key, set->type))
-			r = add_sign_task(tasks, &task);
+		if (!rrsig_key_signs(task.key, set->type))
+			continue;
+		task.made.signature =
+			arena_take_bytes(&tasks->signatures, dnskey_signature_len(task.key));
+		buf_add(&tasks->list, span_of(&task, sizeof(task)));
+		if (!task.made.signature || tasks->list.failed)
+			return err_new(-ENOMEM);
 	}
-	return err_pass(r);
+	return 0;
 }
 
 static int list_name_tasks(struct sign_tasks *tasks, const struct name_walk *name)
@@ -282,7 +269,7 @@ static int reuse_or_sign(const struct sign_tasks *tasks, struct sign_task *task,
 static int run_sign_task(void *arg, size_t at, struct parallel_scratch *scratch)
 {
 	struct sign_tasks *tasks = arg;
-	struct sign_task *task = &tasks->list[at];
+	struct sign_task *task = (struct sign_task *)(void *)tasks->list.at + at;
 	uint8_t name[ZONE_MAX_NAME];
 	struct rrset set = task_rrset(tasks, task, name);
 	struct span *rdata = arena_take(&scratch->arena, task->n * sizeof(*rdata));
@@ -319,36 +306,31 @@ static int add_rrsig_record(const struct sign_tasks *tasks, const struct sign_ta
 	return err_pass(zone_builder_add(tasks->signing->builder, &record));
 }
 
-static size_t count_new_signatures(const struct sign_tasks *tasks)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < tasks->n; i++)
-		n += tasks->list[i].is_new;
-	return n;
-}
-
 int sign_add_signatures(struct signing *signing)
 {
 	struct sign_tasks tasks = { .signing = signing };
-	size_t n_items;
+	size_t n_items, n_made = 0;
 	int r = 0;
 
 	find_old_keys(signing);
 	arena_init(&tasks.signatures, SIZE_MAX);
+	buf_init(&tasks.list, SIZE_MAX);
 	tasks.items = zone_builder_sort(signing->builder, &n_items);
 	struct name_walk name = name_walk(tasks.items, n_items);
 	while (r == 0 && name_walk_next(&name))
 		r = list_name_tasks(&tasks, &name);
+	const struct sign_task *list = (const void *)tasks.list.at;
+	size_t n = tasks.list.len / sizeof(*list);
 	if (r == 0)
-		r = parallel_for(tasks.n, run_sign_task, &tasks, signing->signer->stop);
-	for (size_t i = 0; r == 0 && i < tasks.n; i++) {
-		r = add_rrsig_record(&tasks, &tasks.list[i]);
+		r = parallel_for(n, run_sign_task, &tasks, signing->signer->stop);
+	for (size_t i = 0; r == 0 && i < n; i++) {
+		r = add_rrsig_record(&tasks, &list[i]);
+		n_made += list[i].is_new;
 		tasks.items = zone_builder_items(signing->builder); /* adding may reallocate them */
 	}
 	if (signing->signer->ret_n_made)
-		*signing->signer->ret_n_made = count_new_signatures(&tasks);
-	free(tasks.list);
+		*signing->signer->ret_n_made = n_made;
+	buf_fini(&tasks.list);
 	arena_fini(&tasks.signatures);
 	return err_pass(r);
 }
