@@ -40,22 +40,19 @@ static void replace_proof(struct denial_proofs *proofs, const struct zone_node *
 		add_proof(proofs, denier);
 }
 
-typedef const struct zone_node *(*online_proof_fn)(struct online_denial *online,
-						   const struct online_query *request,
-						   bool *ret_is_new);
-
-static void add_online_proof(struct denial_proofs *proofs, struct span labels, online_proof_fn make)
+static void add_online_proof(struct denial_proofs *proofs, struct span labels, bool claims_name)
 {
 	const struct dns_response *a = proofs->answer;
 	const struct online_query request = {
 		.zone = proofs->zone,
 		.labels = labels,
+		.claims_name = claims_name,
 		.transport = a->transport == ANSWER_UDP ? ONLINE_UDP : ONLINE_OTHERS,
 		.now = loop_now(a->ctx->loop),
 		.wall_s = loop_wall_s(a->ctx->loop),
 	};
 	bool is_new;
-	const struct zone_node *denier = make(a->ctx->online, &request, &is_new);
+	const struct zone_node *denier = online_deny(a->ctx->online, &request, &is_new);
 
 	if (denier)
 		replace_proof(proofs, denier);
@@ -73,12 +70,7 @@ static void add_cover(struct denial_proofs *proofs, struct span labels)
 	if (proofs->style == SIGN_AHEAD)
 		add_proof(proofs, zone_nsec_node(proofs->zone, labels, &is_exact));
 	else
-		add_online_proof(proofs, labels, online_gap);
-}
-
-static struct span name_suffix(struct span labels, size_t len)
-{
-	return span_from(labels, labels.len - len);
+		add_online_proof(proofs, labels, false);
 }
 
 /* The name one label longer than the encloser. If it does not exist, nothing below it does. */
@@ -98,7 +90,7 @@ static void add_gap(struct denial_proofs *proofs, struct span labels, size_t enc
  * that the next closer name does not exist. With NSEC, the second proof implies the first. */
 static void add_encloser(struct denial_proofs *proofs, struct span labels, size_t encloser_len)
 {
-	struct span encloser = name_suffix(labels, encloser_len);
+	struct span encloser = span_from(labels, labels.len - encloser_len);
 	const struct zone_node *denier;
 	bool is_exact = false;
 
@@ -148,7 +140,7 @@ void proofs_add_nxdomain(struct denial_proofs *proofs, struct span labels,
 	wild[1] = '*';
 	memcpy(wild + 2, encloser->name, encloser->name_len);
 	if (proofs->style != SIGN_AHEAD && is_denied_alone(proofs, labels, wildcard)) {
-		add_online_proof(proofs, labels, online_name);
+		add_online_proof(proofs, labels, true);
 		proofs->claims_name = true;
 		return;
 	}

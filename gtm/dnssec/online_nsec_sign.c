@@ -249,7 +249,7 @@ static bool fill_gap_nsec(struct denial *denial, struct span labels)
 	return true;
 }
 
-static bool fill_nxname_nsec(struct denial *denial, struct span labels)
+static void fill_nxname_nsec(struct denial *denial, struct span labels)
 {
 	size_t apex_len = zone_name(denial->zone).len;
 
@@ -258,47 +258,51 @@ static bool fill_nxname_nsec(struct denial *denial, struct span labels)
 	denial->rdata_len =
 		append_apex(denial, denial->rdata, neighbour_next(labels, apex_len, denial->rdata));
 	add_denial_types(denial, true);
+}
+
+static bool fill_online_nsec(struct denial *denial, const struct online_query *query)
+{
+	if (!query->claims_name)
+		return fill_gap_nsec(denial, query->labels);
+	fill_nxname_nsec(denial, query->labels);
 	return true;
 }
 
-typedef bool (*nsec_fill_fn)(struct denial *denial, struct span labels);
-
 /* Includes the signer's start time, which changes with the keys. */
-static uint64_t denial_hash(const struct denial *denial, struct span labels, nsec_fill_fn fill)
+static uint64_t denial_hash(const struct denial *denial, const struct online_query *query)
 {
 	struct {
 		uint64_t zone;
 		int64_t began_s;
 		uint8_t labels[ZONE_MAX_NAME];
-	} key = { zone_index(denial->zone) << 1 | (fill == fill_nxname_nsec),
+	} key = { zone_index(denial->zone) << 1 | query->claims_name,
 		  denial->signer->now_s,
 		  { 0 } };
 
-	memcpy(key.labels, labels.at, labels.len);
-	return hash_keyed(span_of(&key, offsetof(typeof(key), labels) + labels.len)) | 1;
+	memcpy(key.labels, query->labels.at, query->labels.len);
+	return hash_keyed(span_of(&key, offsetof(typeof(key), labels) + query->labels.len)) | 1;
 }
 
 /* A dynamic update may change a denial's TTL, its owner, or the types of a real owner. */
-static bool is_denial_current(struct denial *denial, struct span labels, nsec_fill_fn fill,
+static bool is_denial_current(struct denial *denial, const struct online_query *query,
 			      const struct zone_node *cached)
 {
 	const struct rrset_wire *nsec = zone_first_rrset(cached);
 
-	return fill(denial, labels) && rrset_ttl_s(nsec) == denial->ttl_s &&
+	return fill_online_nsec(denial, query) && rrset_ttl_s(nsec) == denial->ttl_s &&
 	       span_eq(span_of(cached->name, cached->name_len),
 		       span_of(denial->owner, denial->owner_len)) &&
 	       span_eq(rrset_record_data(nsec->bytes), span_of(denial->rdata, denial->rdata_len));
 }
 
-static const struct zone_node *lookup_denial(struct online_denial *online,
-					     const struct online_query *query, nsec_fill_fn fill,
-					     bool *ret_is_new)
+const struct zone_node *online_deny(struct online_denial *online, const struct online_query *query,
+				    bool *ret_is_new)
 {
 	struct denial denial = { .signer = online->conf.signer_of(query->zone),
 				 .zone = query->zone,
 				 .ttl_s = rrset_ttl_s(
 					 zone_first_rrset(zone_negative_soa(query->zone))) };
-	uint64_t hash = denial_hash(&denial, query->labels, fill);
+	uint64_t hash = denial_hash(&denial, query);
 	struct denial_slot *slot = find_denial_slot(online, hash);
 	uint8_t *bytes = online->nodes + (size_t)(slot - online->slots) * NODE_BYTES;
 	struct zone_node *node = (struct zone_node *)(void *)bytes;
@@ -307,13 +311,13 @@ static const struct zone_node *lookup_denial(struct online_denial *online,
 
 	*ret_is_new = false;
 	if (slot->hash == hash && age_s >= 0 && age_s < denial.signer->validity_s / 4 &&
-	    (slot->serial == serial || is_denial_current(&denial, query->labels, fill, node))) {
+	    (slot->serial == serial || is_denial_current(&denial, query, node))) {
 		slot->serial = serial;
 		slot->used = ++online->n_lookups;
 		return node;
 	}
 	if (!gcra_take(&online->rate, query->now, &online->full_at_ns[query->transport]).passes ||
-	    !fill(&denial, query->labels))
+	    !fill_online_nsec(&denial, query))
 		return NULL;
 	slot->hash = 0;
 	if (write_denial_node(online, &denial, query->wall_s, node) < 0)
@@ -321,18 +325,6 @@ static const struct zone_node *lookup_denial(struct online_denial *online,
 	*slot = (struct denial_slot){ hash, ++online->n_lookups, query->wall_s, serial };
 	*ret_is_new = true;
 	return node;
-}
-
-const struct zone_node *online_gap(struct online_denial *online, const struct online_query *query,
-				   bool *ret_is_new)
-{
-	return lookup_denial(online, query, fill_gap_nsec, ret_is_new);
-}
-
-const struct zone_node *online_name(struct online_denial *online, const struct online_query *query,
-				    bool *ret_is_new)
-{
-	return lookup_denial(online, query, fill_nxname_nsec, ret_is_new);
 }
 
 bool online_gap_implies(const struct zone *zone, struct span labels, struct span other)

@@ -27,17 +27,15 @@ enum online_transport { ONLINE_UDP, ONLINE_OTHERS, ONLINE_N_TRANSPORTS };
 struct online_query {
 	const struct zone *zone;
 	struct span labels; /* of the nonexistent name */
+	bool claims_name;   /* with only NXNAME (RFC 9824 3.1); else its subtree is denied */
 	enum online_transport transport;
 	mono_t now;
 	int64_t wall_s;
 };
 enum { ONLINE_WINDOW = 32 };
-/* Both return a node with an NSEC and its RRSIGs, valid for the next ONLINE_WINDOW lookups; NULL if
- * the rate limit is exceeded or OpenSSL fails. online_gap() denies the name and all below it.
- * online_name() gives the name only the NXNAME marker (RFC 9824 3.1). *ret_is_new: a cache miss. */
-const struct zone_node *online_gap(struct online_denial *online, const struct online_query *query,
-				   bool *ret_is_new);
-const struct zone_node *online_name(struct online_denial *online, const struct online_query *query,
+/* Returns a node with an NSEC and its RRSIGs, valid for the next ONLINE_WINDOW lookups; NULL if the
+ * rate limit is exceeded or OpenSSL fails. *ret_is_new: a cache miss. */
+const struct zone_node *online_deny(struct online_denial *online, const struct online_query *query,
 				    bool *ret_is_new);
 /* True if the NSEC that covers `labels` implies that `other` exists, as its owner or next name, or
  * if the NSEC that covers `other` would have the same owner. */

@@ -66,7 +66,7 @@ static void check_gap(struct online_denial *online, struct span name)
 
 	if (zone_lookup(&seek, &node) != ZONE_NXDOMAIN)
 		return;
-	node = online_gap(online, &ask, &is_new);
+	node = online_deny(online, &ask, &is_new);
 	MUST(node && compare(span_of(node->name, node->name_len), seek.labels) < 0);
 	const struct rrset_wire *nsec = zone_node_rrset(node, DNS_TYPE_NSEC);
 	struct span next = span_of(nsec->bytes + WIRE_RECORD_HEAD, nsec->len);

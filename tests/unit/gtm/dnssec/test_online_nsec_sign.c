@@ -89,16 +89,17 @@ static void a_gap_is_as_small_as_the_name_and_what_is_there_stays(void **state)
 	struct scene *scene = *state;
 	bool is_new;
 
-	assert_denial(online_gap(scene->online, &scene->ask, &is_new), SPAN_LIT("\2c\377"),
+	assert_denial(online_deny(scene->online, &scene->ask, &is_new), SPAN_LIT("\2c\377"),
 		      SPAN_LIT("\2d\0" COM "\0\6\0\0\0\0\0\3"));
 	/* Between "a\255" and "b" there is a name: it is the one before, with its types. */
 	scene->ask.labels = SPAN_LIT("\1b");
-	assert_denial(online_gap(scene->online, &scene->ask, &is_new), SPAN_LIT("\3a\377x"),
+	assert_denial(online_deny(scene->online, &scene->ask, &is_new), SPAN_LIT("\3a\377x"),
 		      SPAN_LIT("\2b\0" COM "\0\6\0\0\200\0\0\3"));
 	scene->ask.labels = SPAN_LIT("\1\0\1c");
-	assert_denial(online_gap(scene->online, &scene->ask, &is_new), SPAN_LIT("\1c"),
+	assert_denial(online_deny(scene->online, &scene->ask, &is_new), SPAN_LIT("\1c"),
 		      SPAN_LIT("\2\0\0\1c" COM "\0\6\0\0\200\0\0\3"));
-	assert_denial(online_name(scene->online, &scene->ask, &is_new), SPAN_LIT("\1\0\1c"),
+	scene->ask.claims_name = true;
+	assert_denial(online_deny(scene->online, &scene->ask, &is_new), SPAN_LIT("\1\0\1c"),
 		      SPAN_LIT("\1\0\1\0\1c" COM "\0\21\0\0\0\0\0\3\0\0\0\0\0\0\0\0\0\0\200"));
 }
 
@@ -106,16 +107,16 @@ static void what_was_signed_is_kept_for_the_next_until_it_is_old(void **state)
 {
 	struct scene *scene = *state;
 	bool is_new;
-	const struct zone_node *first = online_gap(scene->online, &scene->ask, &is_new);
+	const struct zone_node *first = online_deny(scene->online, &scene->ask, &is_new);
 
 	assert_true(is_new);
-	assert_ptr_equal(online_gap(scene->online, &scene->ask, &is_new), first);
+	assert_ptr_equal(online_deny(scene->online, &scene->ask, &is_new), first);
 	assert_false(is_new);
 	scene->ask.wall_s += VALIDITY_S / 4;
-	assert_non_null(online_gap(scene->online, &scene->ask, &is_new));
+	assert_non_null(online_deny(scene->online, &scene->ask, &is_new));
 	assert_true(is_new);
 	scene->signer.now_s++; /* the zone has other keys */
-	assert_non_null(online_gap(scene->online, &scene->ask, &is_new));
+	assert_non_null(online_deny(scene->online, &scene->ask, &is_new));
 	assert_true(is_new);
 }
 
@@ -125,7 +126,7 @@ static const struct zone_node *ask_for_number(struct scene *scene, unsigned numb
 
 	snprintf(labels, sizeof(labels), "\5%05u", number);
 	scene->ask.labels = span_of(labels, 6);
-	return online_gap(scene->online, &scene->ask, ret_new);
+	return online_deny(scene->online, &scene->ask, ret_new);
 }
 
 static void so_many_are_signed_in_a_second_and_more_are_not(void **state)
