@@ -57,14 +57,9 @@ static int country_code_of_record(const struct geo_record *record, void *arg, ui
 static int country_trees_build(const struct geography_conf *conf, struct country_map *map,
 			       const char **ret_why)
 {
-	CLEANUP(free_drop) const char **path = calloc(conf->n_country_path + 1, sizeof(*path));
 	struct geo_db *db;
+	int r = geo_db_open(conf, &db, ret_why);
 
-	if (!path)
-		return err_new(-ENOMEM);
-	for (size_t i = 0; i < conf->n_country_path; i++)
-		path[i] = conf->country_path[i];
-	int r = geo_db_open(conf->database, conf->n_country_path ? path : NULL, &db, ret_why);
 	if (r < 0)
 		return err_pass(r);
 	*ret_why = "it is damaged";

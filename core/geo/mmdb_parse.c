@@ -24,7 +24,7 @@ enum { MAX_DEPTH = 128, MAX_KEYS = 16, MAX_TREE_NODES = 64 * 1024 * 1024 };
 struct geo_db {
 	uint32_t kind;
 	MMDB_s mmdb;
-	const char *const *country_path;       /* borrowed; NULL: the usual places */
+	const char **country_path;             /* owned, NULL-terminated; NULL: the usual places */
 	char *dotted;                          /* owned; a copy of a path like "country.iso_code" */
 	const char *dotted_keys[MAX_KEYS + 1]; /* its parts */
 };
@@ -45,11 +45,15 @@ static bool mmdb_copy_mapping(const MMDB_s *mmdb, const char *path)
 }
 
 /* False: out of memory. */
-static bool country_path_split(struct geo_db *db)
+static bool set_country_path(struct geo_db *db, const struct geography_conf *conf)
 {
-	const char *const *path = db->country_path;
-
-	if (!path || !path[0] || path[1] || !strchr(path[0], '.'))
+	if (!conf->n_country_path)
+		return true;
+	const char **path = db->country_path = calloc(conf->n_country_path + 1, sizeof(*path));
+	if (!path)
+		return false;
+	memcpy(path, conf->country_path, conf->n_country_path * sizeof(*path));
+	if (!path[0] || path[1] || !strchr(path[0], '.'))
 		return true;
 	char *rest = db->dotted = strdup(path[0]);
 	for (size_t i = 0; rest && i < MAX_KEYS; i++)
@@ -57,26 +61,24 @@ static bool country_path_split(struct geo_db *db)
 	return db->dotted != NULL;
 }
 
-int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
-		const char **ret_why)
+int geo_db_open(const struct geography_conf *conf, struct geo_db **ret_db, const char **ret_why)
 {
 	struct geo_db *db = OBJ_NEW(struct geo_db, DB_KIND);
 	if (!db)
 		return err_new(-ENOMEM);
 
-	int status = MMDB_open(path, MMDB_MODE_MMAP, &db->mmdb);
+	int status = MMDB_open(conf->database, MMDB_MODE_MMAP, &db->mmdb);
 	if (status != MMDB_SUCCESS) {
 		*ret_why = MMDB_strerror(status);
 		OBJ_FREE(db);
 		return err_new(status == MMDB_FILE_OPEN_ERROR ? -ENOENT : -EINVAL);
 	}
-	if (!mmdb_copy_mapping(&db->mmdb, path)) {
+	if (!mmdb_copy_mapping(&db->mmdb, conf->database)) {
 		*ret_why = "the file could not be read completely";
 		geo_db_close(db);
 		return err_new(-EINVAL);
 	}
-	db->country_path = country_path;
-	if (!country_path_split(db)) {
+	if (!set_country_path(db, conf)) {
 		*ret_why = "out of memory";
 		geo_db_close(db);
 		return err_new(-ENOMEM);
@@ -90,6 +92,7 @@ void geo_db_close(struct geo_db *db)
 	if (!db)
 		return;
 	MMDB_close(&db->mmdb);
+	free(db->country_path);
 	free(db->dotted);
 	OBJ_FREE(db);
 }

@@ -8,14 +8,13 @@
 
 #include "core/base/addr.h"
 #include "core/base/prefix_tree.h"
+#include "core/conf/common_conf.h"
 
 struct geo_db;
 
-/* `country_path` locates the country code in a record. It is NULL-terminated, as in libmaxminddb,
- * and borrowed while the database is open; NULL selects the common layouts. Errors: -ENOENT,
- * -EINVAL, -ENOMEM; *ret_why is then a static message. */
-int geo_db_open(const char *path, const char *const *country_path, struct geo_db **ret_db,
-		const char **ret_why);
+/* The texts of `country_path` are borrowed while the database is open. Errors: -ENOENT, -EINVAL,
+ * -ENOMEM; *ret_why is then a static message. */
+int geo_db_open(const struct geography_conf *conf, struct geo_db **ret_db, const char **ret_why);
 void geo_db_close(struct geo_db *db); /* NULL is fine */
 /* The build time from the metadata, in Unix seconds. */
 int64_t geo_db_build_time_s(const struct geo_db *db);

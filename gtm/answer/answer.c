@@ -242,12 +242,3 @@ size_t answer_write(const struct answer_context *ctx, const struct dns_request *
 		log_query(ctx, question, from, transport, span_of(out, len), steered);
 	return len;
 }
-
-size_t answer_make(const struct answer_context *ctx, struct span packet, const struct addr *from,
-		   enum answer_transport transport, uint8_t *out, size_t out_len)
-{
-	struct dns_request question;
-
-	answer_read(ctx, packet, &question);
-	return answer_write(ctx, &question, from, transport, out, out_len);
-}

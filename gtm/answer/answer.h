@@ -104,7 +104,3 @@ void answer_seek(const struct dns_request *question);
 size_t answer_write(const struct answer_context *ctx, const struct dns_request *question,
 		    const struct addr *from, enum answer_transport transport, uint8_t *out,
 		    size_t out_len);
-
-/* Reads and answers a single packet. */
-size_t answer_make(const struct answer_context *ctx, struct span packet, const struct addr *from,
-		   enum answer_transport transport, uint8_t *out, size_t out_len);

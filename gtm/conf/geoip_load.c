@@ -4,21 +4,13 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 
-int geoip_load_ranking(struct conf *conf, const struct geography_conf *geography,
-		       struct gtm_steering *steering)
+int geoip_load_ranking(const struct geography_conf *geography, struct gtm_steering *steering)
 {
-	const char **path = conf_alloc(conf, (geography->n_country_path + 1) * sizeof(*path));
-	const struct geo_conf geo = { geography->database,
-				      geography->n_country_path ? path : NULL };
 	struct geo_baseline *baseline = &steering->baseline;
 
-	if (!path)
-		return err_new(-ENOMEM);
 	if (!geography->database || baseline->n_regions == 0)
 		return 0;
-	for (size_t i = 0; i < geography->n_country_path; i++)
-		path[i] = geography->country_path[i];
-	int r = geo_ranking_new(&geo, baseline->places, baseline->n_regions, &steering->geo);
+	int r = geo_ranking_new(geography, baseline->places, baseline->n_regions, &steering->geo);
 	baseline->geo = steering->geo;
 	if (r != -ENOMEM && geography->n_country_path && !steering->countries) {
 		const char *why; /* the map shows whether `country_path` finds any country */

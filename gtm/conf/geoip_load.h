@@ -8,8 +8,7 @@
 #include "gtm/conf/steering_compile.h"
 
 /* Sets steering->geo, for the regions of steering->baseline. */
-int geoip_load_ranking(struct conf *conf, const struct geography_conf *geography,
-		       struct gtm_steering *steering);
+int geoip_load_ranking(const struct geography_conf *geography, struct gtm_steering *steering);
 /* Sets steering->countries. */
 int geoip_load_countries(const struct geography_conf *geography, struct gtm_steering *steering);
 /* Maps networks to the wanted ASNs or subdivisions. Problems with `asn_database` go to `conf`. */

@@ -97,16 +97,6 @@ static int set_regions(struct conf *conf, const struct gtm_conf *gtm,
 
 /* ---- names ---- */
 
-static void set_fallback(const struct gtm_conf *gtm, struct steer_name_conf *name)
-{
-	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, name->name);
-
-	if (fallback) {
-		name->fallback = fallback->addresses;
-		name->n_fallback = fallback->n_addresses;
-	}
-}
-
 /* Each ALPN ID is prefixed with its length (RFC 9460 7.1). */
 static int set_https(struct conf *conf, const struct gtm_https_conf *from,
 		     struct steer_name_conf *name)
@@ -142,6 +132,7 @@ static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 			const struct gtm_steer_conf *steer, struct gtm_steering *steering,
 			struct steer_name_conf *name)
 {
+	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, steer->name);
 	size_t n_errors = conf_n_errors(conf);
 
 	*name = (struct steer_name_conf){
@@ -164,7 +155,10 @@ static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 		conf_error(
 			conf, &steer->weights,
 			"`weights` needs `policy: weighted`: set that policy, or remove `weights`");
-	set_fallback(gtm, name);
+	if (fallback) {
+		name->fallback = fallback->addresses;
+		name->n_fallback = fallback->n_addresses;
+	}
 	int r = set_regions(conf, gtm, steer, name);
 	if (r == 0)
 		r = set_https(conf, &steer->https, name);
@@ -259,7 +253,7 @@ static int compile_baseline(struct conf *conf, const struct gtm_conf *gtm,
 		baseline->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;
 	int r = compile_pins(conf, gtm, baseline);
 	if (r == 0)
-		r = geoip_load_ranking(conf, &gtm->geography, steering);
+		r = geoip_load_ranking(&gtm->geography, steering);
 	return err_pass(r == 0 ? baseline_init(baseline) : r);
 }
 

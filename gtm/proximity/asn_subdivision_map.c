@@ -66,14 +66,9 @@ static int group_of_record(const struct geo_record *record, void *arg, uint32_t 
 static int build_key_trees(struct geo_key_map *map, const struct geography_conf *source,
 			   const char **ret_why)
 {
-	CLEANUP(free_drop) const char **path = calloc(source->n_country_path + 1, sizeof(*path));
 	struct geo_db *db;
+	int r = geo_db_open(source, &db, ret_why);
 
-	if (!path)
-		return err_new(-ENOMEM);
-	for (size_t i = 0; i < source->n_country_path; i++)
-		path[i] = source->country_path[i];
-	int r = geo_db_open(source->database, source->n_country_path ? path : NULL, &db, ret_why);
 	if (r < 0)
 		return err_pass(r);
 	*ret_why = "it is damaged, or has too many networks";

@@ -6,6 +6,7 @@
  */
 #include "gtm/proximity/geoip_ranking.h"
 
+#include "core/base/buf.h"
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
@@ -31,29 +32,13 @@ struct geo_ranking {
 	uint64_t fingerprint;
 	struct geo_db *db;           /* owned: for geo_locate() */
 	struct prefix_tree *v4, *v6; /* owned */
-	uint8_t *rankings;           /* owned; n_places bytes each */
-	size_t n_rankings, cap_rankings;
+	struct buf rankings;         /* n_places bytes each */
+	size_t n_rankings;
 	struct ranking_entry *by_bytes; /* empty once built */
 	size_t n_records[N_PRECISIONS];
 };
 
 #define RANKING_KIND OBJ_KIND('g', 'e', 'o', 'r')
-
-static int append_geo_ranking(struct geo_ranking *ranking, const uint8_t *regions)
-{
-	if (ranking->n_rankings == ranking->cap_rankings) {
-		size_t cap = ranking->cap_rankings ? ranking->cap_rankings * 2 : 64;
-		uint8_t *rankings = reallocarray(ranking->rankings, cap, ranking->n_places);
-		if (!rankings)
-			return err_new(-ENOMEM);
-		ranking->rankings = rankings;
-		ranking->cap_rankings = cap;
-	}
-	memcpy(ranking->rankings + ranking->n_rankings * ranking->n_places, regions,
-	       ranking->n_places);
-	ranking->n_rankings++;
-	return 0;
-}
 
 static int add_geo_ranking(struct geo_ranking *ranking, const uint8_t *regions, uint32_t *ret_index)
 {
@@ -61,15 +46,12 @@ static int add_geo_ranking(struct geo_ranking *ranking, const uint8_t *regions, 
 	if (!order)
 		return err_new(-ENOMEM);
 	memcpy(order->regions, regions, ranking->n_places);
-	order->index = (uint32_t)ranking->n_rankings;
-
-	int r = append_geo_ranking(ranking, regions);
-	if (r == 0 &&
-	    !TABLE_ADD(ranking->by_bytes, span_of(order->regions, ranking->n_places), order))
-		r = -ENOMEM;
-	if (r < 0) {
+	order->index = (uint32_t)ranking->n_rankings++;
+	const struct span key = span_of(order->regions, ranking->n_places);
+	buf_add(&ranking->rankings, key);
+	if (ranking->rankings.failed || !TABLE_ADD(ranking->by_bytes, key, order)) {
 		free(order);
-		return err_pass(r);
+		return err_new(-ENOMEM);
 	}
 	*ret_index = order->index;
 	return 0;
@@ -122,15 +104,15 @@ static void free_ranking_index(struct geo_ranking *ranking)
 	}
 }
 
-static int compile_geoip(struct geo_ranking *ranking, const struct geo_conf *conf)
+static int compile_geoip(struct geo_ranking *ranking, const struct geography_conf *conf)
 {
 	const char *why = "it is damaged";
 
 	ranking->fingerprint = hash_file_stamp(conf->database, 0);
-	for (size_t i = 0; conf->country_path && conf->country_path[i]; i++)
+	for (size_t i = 0; i < conf->n_country_path; i++)
 		ranking->fingerprint =
 			hash_fixed(span_str(conf->country_path[i]), ranking->fingerprint);
-	int r = geo_db_open(conf->database, conf->country_path, &ranking->db, &why);
+	int r = geo_db_open(conf, &ranking->db, &why);
 	if (r == 0)
 		r = geo_db_to_tree(ranking->db, true, on_geoip_record, ranking, &ranking->v4);
 	if (r == 0)
@@ -165,14 +147,15 @@ static int compile_geoip(struct geo_ranking *ranking, const struct geo_conf *con
 	return 0;
 }
 
-int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places, size_t n_places,
-		    struct geo_ranking **ret_ranking)
+int geo_ranking_new(const struct geography_conf *conf, const struct geo_place *places,
+		    size_t n_places, struct geo_ranking **ret_ranking)
 {
 	MUST(n_places > 0 && n_places <= GEO_MAX_REGIONS);
 	struct geo_ranking *ranking = OBJ_NEW(struct geo_ranking, RANKING_KIND);
 	if (!ranking)
 		return err_new(-ENOMEM);
 	ranking->n_places = n_places;
+	buf_init(&ranking->rankings, SIZE_MAX);
 	memcpy(ranking->places, places, n_places * sizeof(*places));
 
 	int r = compile_geoip(ranking, conf);
@@ -191,14 +174,14 @@ void geo_ranking_free(struct geo_ranking *ranking)
 	geo_db_close(ranking->db);
 	prefix_tree_free(ranking->v4);
 	prefix_tree_free(ranking->v6);
-	free(ranking->rankings);
+	buf_fini(&ranking->rankings);
 	OBJ_FREE(ranking);
 }
 
 struct geo_trees geo_trees(const struct geo_ranking *ranking)
 {
-	return (struct geo_trees){ ranking->v4, ranking->v6, ranking->rankings, ranking->n_rankings,
-				   ranking->fingerprint };
+	return (struct geo_trees){ ranking->v4, ranking->v6, ranking->rankings.at,
+				   ranking->n_rankings, ranking->fingerprint };
 }
 
 void geo_locate(const struct geo_ranking *ranking, const struct client_net *client,

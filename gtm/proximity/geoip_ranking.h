@@ -9,25 +9,19 @@
 #pragma once
 
 #include "core/base/prefix_tree.h"
+#include "core/conf/common_conf.h"
 #include "gtm/proximity/client_net.h"
 #include "gtm/proximity/coordinates.h"
 
 enum { GEO_MAX_REGIONS = 64 };
-
-struct geo_conf {
-	const char *database;
-	/* The path to a record's country code: NULL-terminated, as libmaxminddb takes it. NULL: the
-	 * common layouts. A record's coordinates take precedence. */
-	const char *const *country_path;
-};
 
 struct geo_ranking; /* immutable; any thread */
 
 /* `places[i]` is the location of region i; regions without one are ranked last, in their order.
  * Blocks for about 0.1 s, so call it on the control thread or in the thread pool. Errors are logged
  * here, once, with the file name: -ENOENT, -EINVAL (not an MMDB), -ENOMEM. */
-int geo_ranking_new(const struct geo_conf *conf, const struct geo_place *places, size_t n_places,
-		    struct geo_ranking **ret_ranking);
+int geo_ranking_new(const struct geography_conf *conf, const struct geo_place *places,
+		    size_t n_places, struct geo_ranking **ret_ranking);
 void geo_ranking_free(struct geo_ranking *ranking);
 
 /* Borrowed from the ranking. */

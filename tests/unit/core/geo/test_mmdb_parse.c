@@ -15,7 +15,10 @@ static struct geo_db *db_open(void)
 	struct geo_db *db;
 	const char *why;
 
-	assert_int_equal(geo_db_open("deploy/geo/country.mmdb", NULL, &db, &why), 0);
+	assert_int_equal(
+		geo_db_open(&(struct geography_conf){ .database = "deploy/geo/country.mmdb" }, &db,
+			    &why),
+		0);
 	return db;
 }
 
@@ -81,8 +84,12 @@ static void what_is_no_database_is_refused(void **state)
 	struct geo_db *db;
 	const char *why = NULL;
 
-	assert_int_equal(geo_db_open("/nowhere.mmdb", NULL, &db, &why), -ENOENT);
-	assert_int_equal(geo_db_open("README.md", NULL, &db, &why), -EINVAL);
+	assert_int_equal(
+		geo_db_open(&(struct geography_conf){ .database = "/nowhere.mmdb" }, &db, &why),
+		-ENOENT);
+	assert_int_equal(
+		geo_db_open(&(struct geography_conf){ .database = "README.md" }, &db, &why),
+		-EINVAL);
 	assert_non_null(why);
 }
 

@@ -102,7 +102,7 @@ struct stage *stage_new(void)
 	static const struct geo_place places[] = { { 53.35, -6.26, true },
 						   { 38.95, -77.45, true } };
 	static const uint8_t both[] = { 0, 1 };
-	struct geo_conf geo = { .database = "deploy/geo/country.mmdb" };
+	struct geography_conf geo = { .database = "deploy/geo/country.mmdb" };
 	struct stage *stage = calloc(1, sizeof(*stage));
 
 	MUST(stage);
@@ -400,6 +400,15 @@ const char *respond_by_route(const struct reply *reply, char *text, size_t room)
 		used += n > 0 ? (size_t)n : 0;
 	}
 	return text;
+}
+
+size_t answer_make(const struct answer_context *ctx, struct span packet, const struct addr *from,
+		   enum answer_transport transport, uint8_t *out, size_t out_len)
+{
+	struct dns_request question;
+
+	answer_read(ctx, packet, &question);
+	return answer_write(ctx, &question, from, transport, out, out_len);
 }
 
 void stage_ask(struct stage *stage, const struct ask *ask, struct reply *ret_reply)

@@ -79,5 +79,8 @@ struct reply {
 bool reply_parse(struct span packet, struct reply *ret_reply);
 /* "owner TYPE data" of each record, a section a letter: "a:www.example.test 1 192.0.2.80;". */
 const char *respond_by_route(const struct reply *reply, char *text, size_t room);
+/* Reads and answers a single packet. */
+size_t answer_make(const struct answer_context *ctx, struct span packet, const struct addr *from,
+		   enum answer_transport transport, uint8_t *out, size_t out_len);
 /* Asks over UDP. */
 void stage_ask(struct stage *stage, const struct ask *ask, struct reply *ret_reply);

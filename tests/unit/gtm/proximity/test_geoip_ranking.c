@@ -12,7 +12,7 @@
 static const struct geo_place regions[] = { { 53.35, -6.26, true },
 					    { 38.95, -77.45, true },
 					    { 1.35, 103.82, true } };
-static const struct geo_conf bundled = { .database = "deploy/geo/country.mmdb" };
+static const struct geography_conf bundled = { .database = "deploy/geo/country.mmdb" };
 
 static int load(void **state)
 {
@@ -135,8 +135,8 @@ static void a_file_that_is_no_database_is_refused(void **state)
 {
 	(void)state;
 	struct geo_ranking *ranking;
-	struct geo_conf missing = { .database = "/nonexistent/geo.mmdb" };
-	struct geo_conf wrong = { .database = "CMakeLists.txt" };
+	struct geography_conf missing = { .database = "/nonexistent/geo.mmdb" };
+	struct geography_conf wrong = { .database = "CMakeLists.txt" };
 	assert_int_equal(geo_ranking_new(&missing, regions, 3, &ranking), -ENOENT);
 	assert_int_equal(geo_ranking_new(&wrong, regions, 3, &ranking), -EINVAL);
 }

@@ -65,7 +65,7 @@ struct world *world_new(void)
 	w->conf = (struct steer_conf){ w->regions,     3,
 				       &w->name,       1,
 				       .rules = rules, .baseline = &w->ground };
-	struct geo_conf geo = { .database = "deploy/geo/country.mmdb" };
+	struct geography_conf geo = { .database = "deploy/geo/country.mmdb" };
 	MUST(geo_ranking_new(&geo, w->ground.places, 3, &w->geo) == 0);
 	w->ground.conf = &w->rules->latency;
 	w->ground.n_regions = 3;
