@@ -219,11 +219,6 @@ void gtm_keys_set_other_signer(struct gtm_keys *keys, bool has_other_signer)
 	keys->next_s = 0; /* other steps are due */
 }
 
-void gtm_keys_fini(struct gtm_keys *keys)
-{
-	dnskeys_free(&keys->keys);
-}
-
 static bool has_new_key(const struct dnskeys *keys)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -391,7 +386,7 @@ int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 		before->dir_mtime_ns = keys.dir_mtime_ns;
 		before->stored_digest = keys.stored_digest;
 	}
-	gtm_keys_fini(&keys);
+	dnskeys_free(&keys.keys);
 	return GTM_KEYS_SAME;
 }
 

@@ -42,7 +42,6 @@ int gtm_keys_check_denial(const struct gtm_dnssec_conf *conf, const struct dnske
 			  struct buf *errors);
 /* Call with each newly signed zone, before it is served. */
 void gtm_keys_set_other_signer(struct gtm_keys *keys, bool has_other_signer);
-void gtm_keys_fini(struct gtm_keys *keys);
 /* Writes the zone's first keys when it starts to be served. Errors: -errno, logged. */
 int gtm_keys_start(const struct gtm_zone_conf *zone, const char *user, struct gtm_keys *keys);
 

@@ -108,13 +108,9 @@ static bool has_configured_probe(const struct gtm_steer_conf *steer)
 
 static bool is_probed(const struct gtm_conf *gtm, const char *service)
 {
-	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
-		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++) {
-			const struct gtm_steer_conf *steer = &gtm->dns.zones[i].steer[k];
-
-			if (strcmp(steer->service, service) == 0 && has_configured_probe(steer))
-				return true;
-		}
+	EACH_STEER (gtm, steer) {
+		if (strcmp(steer->service, service) == 0 && has_configured_probe(steer))
+			return true;
 	}
 	return false;
 }

@@ -14,7 +14,7 @@ static void free_signing(struct snapshot *snapshot)
 {
 	struct gtm_signing *signing = CONTAINER_OF(snapshot, struct gtm_signing, base.snapshot);
 
-	gtm_keys_fini(&signing->keys);
+	dnskeys_free(&signing->keys.keys);
 	free(signing);
 }
 

@@ -13,27 +13,12 @@
 #include "gtm/conf/tsig_keys.h"
 #include "gtm/zone/ixfr_history.h"
 
-/* In wire form, into conf's memory; empty if the name is invalid. */
-static int copy_wire_name(struct conf *conf, const char *text, struct span *ret_name)
-{
-	uint8_t *name = conf_alloc(conf, ZONE_MAX_NAME);
-
-	if (!name)
-		return err_new(-ENOMEM);
-	*ret_name = span_of(name, text ? zone_name_from_text(text, name) : 0);
-	return 0;
-}
-
-struct peer_list { /* secondaries or primaries of a zone */
-	const struct gtm_peer_conf *list;
-	size_t n;
-};
-
 static int make_xfr_rule(struct conf *conf, const struct gtm_dns_conf *dns, size_t zone,
-			 const struct tsig_keys *keys, const struct peer_list *list,
+			 const struct tsig_keys *keys, const struct gtm_peer_conf *list, size_t n,
 			 struct xfr_rule *ret_rule)
 {
-	size_t n = list->n;
+	const char *text = dns->zones[zone].name;
+	uint8_t *name = conf_alloc(conf, ZONE_MAX_NAME);
 	struct xfr_peer *peers = conf_alloc(conf, (n + 1) * sizeof(*peers));
 
 	*ret_rule = (struct xfr_rule){
@@ -43,13 +28,14 @@ static int make_xfr_rule(struct conf *conf, const struct gtm_dns_conf *dns, size
 		.n_notifies = conf_alloc(conf, (n + 1) * sizeof(*ret_rule->n_notifies)),
 		.expires_s = conf_alloc(conf, sizeof(*ret_rule->expires_s)),
 	};
-	if (!peers || !ret_rule->n_notifies || !ret_rule->expires_s)
+	if (!name || !peers || !ret_rule->n_notifies || !ret_rule->expires_s)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n; i++) {
-		peers[i].address = list->list[i].address;
-		peers[i].key = tsig_keyring_find(conf, keys, &list->list[i].key);
+		peers[i].address = list[i].address;
+		peers[i].key = tsig_keyring_find(conf, keys, &list[i].key);
 	}
-	return err_pass(copy_wire_name(conf, dns->zones[zone].name, &ret_rule->zone));
+	ret_rule->zone = span_of(name, text ? zone_name_from_text(text, name) : 0);
+	return 0;
 }
 
 static void check_transfer_rule(struct conf *conf, const struct gtm_zone_conf *zone,
@@ -109,15 +95,12 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 	for (size_t i = 0; r == 0 && i < dns->n_zones; i++) {
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 		if (gtm_zone_allows_transfers(zone))
-			r = make_xfr_rule(
-				conf, dns, i, keys,
-				&(struct peer_list){ zone->secondaries, zone->n_secondaries },
-				&out[n_out++]);
+			r = make_xfr_rule(conf, dns, i, keys, zone->secondaries,
+					  zone->n_secondaries, &out[n_out++]);
 		if (r == 0 && zone->n_allow_transfer)
 			r = allow_transfer_read(conf, zone, keys, &out[n_out - 1].acl);
 		if (r == 0 && zone->n_primaries)
-			r = make_xfr_rule(conf, dns, i, keys,
-					  &(struct peer_list){ zone->primaries, zone->n_primaries },
+			r = make_xfr_rule(conf, dns, i, keys, zone->primaries, zone->n_primaries,
 					  &in[n_in++]);
 	}
 	if (r < 0)

@@ -14,15 +14,6 @@ struct host_addrs {
 
 static const uint16_t address_types[] = { LDNS_RR_TYPE_A, LDNS_RR_TYPE_AAAA };
 
-static bool host_has(const struct host_addrs *addrs, const struct addr *addr)
-{
-	for (size_t i = 0; i < addrs->n; i++) {
-		if (addr_ip_eq(&addrs->all[i], addr))
-			return true;
-	}
-	return false;
-}
-
 static void host_add(struct host_addrs *addrs, const struct delegation_records *records)
 {
 	EACH_RECORD (record, records) {
@@ -30,7 +21,7 @@ static void host_add(struct host_addrs *addrs, const struct delegation_records *
 		struct addr addr;
 
 		if (text && addrs->n < MAX_ADDRS && addr_parse_ip(span_str(text), &addr) &&
-		    !host_has(addrs, &addr))
+		    !addrs_have_ip(addrs->all, addrs->n, &addr))
 			addrs->all[addrs->n++] = addr;
 	}
 }
@@ -215,8 +206,9 @@ static void parent_add_name(struct delegation *check, const ldns_rdf *name)
 	/* An internal view of a public zone can have the same names, with other addresses. */
 	bool is_elsewhere = own.n && glue.n && all.n == own.n + glue.n;
 	check->is_ours |= server.is_in_parent && server.is_in_zone && !is_elsewhere;
+	const struct host_addrs *listed = glue.n ? &glue : &own;
 	for (size_t i = 0; server.is_in_parent && i < check->input->n_listen; i++)
-		check->is_ours |= host_has(glue.n ? &glue : &own, &check->input->listen[i]);
+		check->is_ours |= addrs_have_ip(listed->all, listed->n, &check->input->listen[i]);
 	if (check->referral && server.is_in_parent && is_inside && !glue.n)
 		delegation_find(check, "glue", false, &server,
 				"The parent has no glue record for %s: add it at the registrar",

@@ -6,6 +6,7 @@
 
 #include "core/base/obj.h"
 #include "core/net/name_servers.h"
+#include "daemon/probe/tcp_probe.h"
 #include "gtm/answer/query_parse.h"
 #include "gtm/xfr/dns_tcp_client.h"
 
@@ -53,9 +54,8 @@ static bool survey_lacks_ipv6(struct addr server)
 {
 	if (server.any.sa_family != AF_INET6)
 		return false;
-	CLEANUP(fd_drop) int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	addr_set_port(&server, LDNS_PORT);
-	return fd < 0 || connect(fd, &server.any, server.len) < 0; /* sends nothing */
+	return !host_has_route(&server);
 }
 
 static int survey_send(struct survey *survey, struct survey_entry *entry)

@@ -284,36 +284,6 @@ static uint32_t leaf_as_pinned(uint32_t number, void *arg)
 	return leaf_index(draft, &buf.leaf);
 }
 
-/* With `geo` NULL, all clients get the configured order. Keeps no argument. Errors: -ENOMEM. */
-static int prox_map_new(const struct geo_ranking *geo, size_t n_regions,
-			const struct prox_pin *pins, size_t n_pins, struct prox_map **ret_map)
-{
-	MUST(n_regions <= PROX_MAX_REGIONS && n_pins <= UINT16_MAX);
-	struct prox_draft *draft = prox_draft_alloc(n_regions);
-	if (!draft)
-		return err_new(-ENOMEM);
-
-	add_base_leaf(draft, NULL);
-	if (geo) {
-		const struct geo_trees trees = geo_trees(geo);
-
-		for (size_t i = 0; i < trees.n_rankings; i++)
-			add_base_leaf(draft, trees.rankings + i * n_regions);
-		draft_copy_tree(draft, V4, trees.v4, leaf_as_located);
-		draft_copy_tree(draft, V6, trees.v6, leaf_as_located);
-	}
-	for (size_t i = 0; i < n_pins; i++) {
-		draft->pin = (uint16_t)(i + 1);
-		for (size_t k = 0; k < pins[i].n_clients; k++)
-			draft_map_prefix(draft, &pins[i].clients[k], leaf_as_pinned);
-	}
-	struct prox_map *map = draft->map;
-	map->n_base = n_leaves(map);
-	for (uint32_t i = 0; i < map->n_base; i++)
-		((struct prox_leaf *)(void *)(map->leaves.at + i * map->leaf_bytes))->base = i;
-	return err_pass(prox_draft_end(draft, ret_map));
-}
-
 /* ---- the baseline ---- */
 
 static void rank_neighbours(struct geo_baseline *baseline, size_t from)
@@ -354,11 +324,36 @@ static uint64_t baseline_fingerprint(const struct geo_baseline *baseline)
 
 int baseline_init(struct geo_baseline *baseline)
 {
-	for (size_t i = 0; i < baseline->n_regions; i++)
+	const struct prox_pin *pins = baseline->pins;
+	size_t n_regions = baseline->n_regions;
+
+	MUST(n_regions <= PROX_MAX_REGIONS && baseline->n_pins <= UINT16_MAX);
+	for (size_t i = 0; i < n_regions; i++)
 		rank_neighbours(baseline, i);
 	baseline->fingerprint = baseline_fingerprint(baseline);
-	return err_pass(prox_map_new(baseline->geo, baseline->n_regions, baseline->pins,
-				     baseline->n_pins, &baseline->map));
+	struct prox_draft *draft = prox_draft_alloc(n_regions);
+	if (!draft)
+		return err_new(-ENOMEM);
+
+	add_base_leaf(draft, NULL);
+	if (baseline->geo) {
+		const struct geo_trees trees = geo_trees(baseline->geo);
+
+		for (size_t i = 0; i < trees.n_rankings; i++)
+			add_base_leaf(draft, trees.rankings + i * n_regions);
+		draft_copy_tree(draft, V4, trees.v4, leaf_as_located);
+		draft_copy_tree(draft, V6, trees.v6, leaf_as_located);
+	}
+	for (size_t i = 0; i < baseline->n_pins; i++) {
+		draft->pin = (uint16_t)(i + 1);
+		for (size_t k = 0; k < pins[i].n_clients; k++)
+			draft_map_prefix(draft, &pins[i].clients[k], leaf_as_pinned);
+	}
+	struct prox_map *map = draft->map;
+	map->n_base = n_leaves(map);
+	for (uint32_t i = 0; i < map->n_base; i++)
+		((struct prox_leaf *)(void *)(map->leaves.at + i * map->leaf_bytes))->base = i;
+	return err_pass(prox_draft_end(draft, &baseline->map));
 }
 
 void baseline_fini(struct geo_baseline *baseline)

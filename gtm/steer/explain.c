@@ -3,6 +3,7 @@
  * explain: the steps of a steering decision, for `meridianctl explain`. It uses the same table that
  * answers queries, and reads the MMDB only for the location and the distances.
  */
+#include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "gtm/policy/active_passive.h"
 #include "gtm/policy/error_status.h"
@@ -263,17 +264,10 @@ static void steer_explain_endpoints(json_t *steps, const struct steer_table *tab
 		bool is_assumed =
 			options->is_unprobed || (options->ignores_target_health && !options->probe);
 
-		json_array_append_new(
-			steps,
-			json_pack(
-				"{s:s, s:o}", "step", "endpoint", "text",
-				json_sprintf(
-					"%s in %s (%s) is %s%s",
-					json_string_value(json_object_get(endpoint, "endpoint")),
-					table->conf->regions[region].name,
-					json_string_value(json_object_get(endpoint, "answered_as")),
-					json_string_value(json_object_get(endpoint, "state")),
-					is_assumed ? ", without a health check" : "")));
+		add_explain_step(steps, "endpoint", "%s in %s (%s) is %s%s",
+				 string_at(endpoint, "endpoint"), table->conf->regions[region].name,
+				 string_at(endpoint, "answered_as"), string_at(endpoint, "state"),
+				 is_assumed ? ", without a health check" : "");
 	}
 }
 

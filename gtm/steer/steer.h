@@ -16,11 +16,9 @@
 
 struct steer_table;
 
-/* Takes a reference to the decision. `before` only saves work, and may be NULL. Errors: -ENOMEM. */
-int steer_table_new(struct decision *decision, const struct steer_table *before,
-		    struct steer_table **ret_table);
-/* As steer_table_new(), and flattens the host names of steered names that have other records in
- * `zones`. The table must be served with those zones. */
+/* Takes a reference to the decision. Flattens the host names of steered names that have other
+ * records in `zones`, with which the table must be served. `before` only saves work. Both may be
+ * NULL. Errors: -ENOMEM. */
 int steer_table_for_zones(struct decision *decision, const struct zone_set *zones,
 			  const struct steer_table *before, struct steer_table **ret_table);
 /* True if the name has records that rule out a CNAME. `zones` may be NULL. */

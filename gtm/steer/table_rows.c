@@ -385,12 +385,6 @@ int steer_table_for_zones(struct decision *decision, const struct zone_set *zone
 	return 0;
 }
 
-int steer_table_new(struct decision *decision, const struct steer_table *before,
-		    struct steer_table **ret_table)
-{
-	return err_pass(steer_table_for_zones(decision, NULL, before, ret_table));
-}
-
 int steer_table_first(const struct steer_conf *conf, struct view *view,
 		      struct steer_table **ret_table)
 {
@@ -401,7 +395,7 @@ int steer_table_first(const struct steer_conf *conf, struct view *view,
 	if (r == 0)
 		r = planner_step(planner, view, any);
 	if (r >= 0)
-		r = steer_table_new(planner_decision(planner), NULL, ret_table);
+		r = steer_table_for_zones(planner_decision(planner), NULL, NULL, ret_table);
 	planner_free(planner);
 	return err_pass(r);
 }

@@ -252,29 +252,12 @@ static int init_udp_batch(struct udp_server *server)
 	return 0;
 }
 
-static int enable_pktinfo(const struct udp_server *server, const struct addr *listen)
+static int set_ip_option(int fd, const struct addr *listen, int v4_name, int v6_name, int value)
 {
 	bool v4 = listen->any.sa_family == AF_INET;
-	int on = 1;
 
-	if (!server->any_address)
-		return 0;
-	if (setsockopt(server->fd, v4 ? IPPROTO_IP : IPPROTO_IPV6,
-		       v4 ? IP_PKTINFO : IPV6_RECVPKTINFO, &on, sizeof(on)) < 0)
-		return err_new(-errno);
-	return 0;
-}
-
-/* An attacker could spoof fragments and the path MTU (RFC 9715 3.1). No response needs fragments,
- * as the largest fits the IPv6 minimum MTU. The kernel then also generates no IP ID, which costs as
- * much as the whole lookup. */
-static int disable_fragments(const struct udp_server *server, const struct addr *listen)
-{
-	bool v4 = listen->any.sa_family == AF_INET;
-	int how = IP_PMTUDISC_PROBE; /* IPV6_PMTUDISC_PROBE is the same number */
-
-	if (setsockopt(server->fd, v4 ? IPPROTO_IP : IPPROTO_IPV6,
-		       v4 ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER, &how, sizeof(how)) < 0)
+	if (setsockopt(fd, v4 ? IPPROTO_IP : IPPROTO_IPV6, v4 ? v4_name : v6_name, &value,
+		       sizeof(value)) < 0)
 		return err_new(-errno);
 	return 0;
 }
@@ -296,10 +279,14 @@ int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 	loop_timer_init(&server->listen_timer, loop, poll_udp_socket, server);
 	loop_timer_init(&server->release_timer, loop, release_query_pages, server);
 	int r = init_udp_batch(server);
-	if (r == 0)
-		r = enable_pktinfo(server, listen);
-	if (r == 0)
-		r = disable_fragments(server, listen);
+	if (r == 0 && server->any_address)
+		r = set_ip_option(fd, listen, IP_PKTINFO, IPV6_RECVPKTINFO, 1);
+	/* An attacker could spoof fragments and the path MTU (RFC 9715 3.1). No response needs
+	 * fragments, as the largest fits the IPv6 minimum MTU. The kernel then also generates no IP
+	 * ID, which costs as much as the whole lookup. */
+	if (r == 0) /* IPV6_PMTUDISC_PROBE is the same number */
+		r = set_ip_option(fd, listen, IP_MTU_DISCOVER, IPV6_MTU_DISCOVER,
+				  IP_PMTUDISC_PROBE);
 	if (r == 0)
 		r = loop_io_want(&server->io, true, false);
 	if (r < 0) {

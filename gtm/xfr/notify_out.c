@@ -45,6 +45,7 @@ struct notifier {
 	struct notify_socket {
 		int fd; /* -1: none yet */
 		struct loop_io io;
+		struct notifier *notifier;
 	} v4, v6;
 };
 
@@ -89,8 +90,9 @@ static void on_notify_response(struct notifier *notifier, const struct addr *fro
 	}
 }
 
-static void read_notify_responses(struct notifier *notifier, int fd)
+static void on_notify_readable(void *arg)
 {
+	const struct notify_socket *sock = arg;
 	enum { RESPONSE = 0x80 };
 	union {
 		struct sockaddr any;
@@ -100,26 +102,12 @@ static void read_notify_responses(struct notifier *notifier, int fd)
 	socklen_t len = sizeof(sa);
 	ssize_t n;
 
-	while ((n = recvfrom(fd, message, sizeof(message), 0, &sa.any, &len)) >= 0) {
+	while ((n = recvfrom(sock->fd, message, sizeof(message), 0, &sa.any, &len)) >= 0) {
 		const struct addr from = addr_from_sockaddr(&sa.any, len);
 		if (n >= WIRE_QUESTION_AT && message[2] & RESPONSE)
-			on_notify_response(notifier, &from, message);
+			on_notify_response(sock->notifier, &from, message);
 		len = sizeof(sa);
 	}
-}
-
-static void on_notify_v4(void *arg)
-{
-	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
-
-	read_notify_responses(notifier, notifier->v4.fd);
-}
-
-static void on_notify_v6(void *arg)
-{
-	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
-
-	read_notify_responses(notifier, notifier->v6.fd);
 }
 
 /* ---- sending ---- */
@@ -137,8 +125,8 @@ static int notify_socket_for(struct notifier *notifier, const struct addr *to)
 		LOG_ERROR("notify.socket", kv_err(-errno));
 		return -1;
 	}
-	loop_io_init(&sock->io, notifier->loop, sock->fd,
-		     family == AF_INET ? on_notify_v4 : on_notify_v6, NULL, notifier);
+	sock->notifier = notifier;
+	loop_io_init(&sock->io, notifier->loop, sock->fd, on_notify_readable, NULL, sock);
 	(void)loop_io_want(&sock->io, true, false);
 	return sock->fd;
 }

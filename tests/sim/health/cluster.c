@@ -410,7 +410,8 @@ static void step_gtm(struct world *w, struct member *gtm)
 	int r = planner_step(gtm->planner, view, world_moment(w));
 	MUST(r >= 0);
 	if (r == PLANNER_CHANGED || gtm->table_generation != gtm->generation) {
-		MUST(steer_table_new(planner_decision(gtm->planner), before, &gtm->table) == 0);
+		MUST(steer_table_for_zones(planner_decision(gtm->planner), NULL, before,
+					   &gtm->table) == 0);
 		if (before)
 			snapshot_unref(steer_table_snapshot(before));
 		gtm->table_generation = gtm->generation;

@@ -278,7 +278,8 @@ void gtms_step(struct world_traffic *traffic)
 		struct steer_table *before = gtm->table;
 
 		MUST(planner_step(gtm->pilot, views[i], moment_of(traffic, gtm)) >= 0);
-		MUST(steer_table_new(planner_decision(gtm->pilot), before, &gtm->table) == 0);
+		MUST(steer_table_for_zones(planner_decision(gtm->pilot), NULL, before,
+					   &gtm->table) == 0);
 		int r = moves_update(gtm->moves, gtm->is_new ? NULL : before, gtm->table,
 				     traffic_now(traffic));
 		MUST(r >= 0);

@@ -95,7 +95,8 @@ static void step(struct bridge *bridge)
 	view_unref(view);
 	struct steer_table *before = bridge->table;
 
-	MUST(steer_table_new(planner_decision(bridge->pilot), before, &bridge->table) == 0);
+	MUST(steer_table_for_zones(planner_decision(bridge->pilot), NULL, before, &bridge->table) ==
+	     0);
 	if (before)
 		snapshot_unref(steer_table_snapshot(before));
 }

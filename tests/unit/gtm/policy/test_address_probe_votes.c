@@ -170,7 +170,9 @@ static void pass(struct stage *stage, int seconds)
 	view_unref(view);
 	if (stage->table)
 		snapshot_unref(steer_table_snapshot(stage->table));
-	assert_int_equal(steer_table_new(planner_decision(stage->pilot), NULL, &stage->table), 0);
+	assert_int_equal(
+		steer_table_for_zones(planner_decision(stage->pilot), NULL, NULL, &stage->table),
+		0);
 }
 
 static int setup(void **state)

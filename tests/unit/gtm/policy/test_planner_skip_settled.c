@@ -340,7 +340,8 @@ static struct steer_table *make_table(size_t mode, const struct steer_table *bef
 	struct steer_table *table;
 
 	model.n_signed = 0;
-	MUST(steer_table_new(planner_decision(model.planners[mode]), before, &table) == 0);
+	MUST(steer_table_for_zones(planner_decision(model.planners[mode]), NULL, before, &table) ==
+	     0);
 	MUST(steer_table_sign(table, &signer) == 0);
 	return table;
 }

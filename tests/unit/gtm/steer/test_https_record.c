@@ -227,7 +227,7 @@ static void the_record_has_the_ttl_of_the_addresses(void **state)
 	assert_int_equal(rrset_ttl_s(ask(w, DUBLIN, DNS_TYPE_HTTPS).records[0]), 30);
 	before = w->table;
 	before->decision->statuses[EU].errors.is_on_trial = true;
-	assert_int_equal(steer_table_new(before->decision, NULL, &w->table), 0);
+	assert_int_equal(steer_table_for_zones(before->decision, NULL, NULL, &w->table), 0);
 	snapshot_unref(&before->snapshot);
 	assert_int_equal(rrset_ttl_s(ask(w, DUBLIN, DNS_TYPE_HTTPS).records[0]), ERROR_TRIAL_TTL_S);
 }
