@@ -538,36 +538,6 @@ int conn_read(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n)
 	return conn_read_outcome(conn, recv(conn->io.fd, at, len, 0), ret_n);
 }
 
-static int readv_tls(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)
-{
-	size_t n = 0, got;
-
-	for (int i = 0; i < n_iov; i++) {
-		int r = conn_tls_read(conn->tls, iov[i].iov_base, iov[i].iov_len, &got);
-		if (r != CONN_OK && n == 0)
-			return r;
-		if (r == CONN_EOF || r == CONN_BROKEN)
-			conn->tls->end_is_reported = false; /* this call returns data */
-		n += got;
-		if (got < iov[i].iov_len)
-			break;
-	}
-	conn_defer_buffered(conn);
-	*ret_n = n;
-	return CONN_OK;
-}
-
-int conn_readv(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)
-{
-	MUST(conn->kind == CONN_KIND && conn->state == STATE_OPEN && n_iov > 0);
-	*ret_n = 0;
-	if (conn->reason && !conn->write_failed)
-		return CONN_BROKEN;
-	if (conn->tls)
-		return readv_tls(conn, iov, n_iov, ret_n);
-	return conn_read_outcome(conn, readv(conn->io.fd, iov, n_iov), ret_n);
-}
-
 static int writev_tls(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
 		      size_t *ret_n)
 {

@@ -107,7 +107,6 @@ void conn_set_events(struct conn *conn, const struct conn_events *events, void *
 
 /* Reads and writes return CONN_OK with at least one byte, or another outcome with none. */
 int conn_read(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n);
-int conn_readv(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
 /* Without TLS, data that arrived earlier can still be read after a write returns CONN_BROKEN. */
 int conn_writev(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
 /* Writes the final bytes. conn_finish(), a close or conn_splice_out() must follow in this loop

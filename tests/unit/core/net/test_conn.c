@@ -371,32 +371,6 @@ static void finished_tls_conn_still_reads(void **state)
 	finish_is_seen_as_eof(*state, true);
 }
 
-static void vectors_are_filled_in_order(void **state)
-{
-	struct bench *bench = *state;
-	char a[4], b[100];
-	struct iovec iov[2] = { { a, sizeof(a) }, { b, sizeof(b) } };
-	size_t n = 0;
-
-	for (int is_tls = 0; is_tls < 2; is_tls++) {
-		bench->server.n_open = bench->client.n_open = bench->client.n_readable = 0;
-		both_open(bench, is_tls);
-		bench->client.read_step = 0;
-		conn_want(bench->client.conn, false, false);
-		say(bench->server.conn, "0123456789");
-		int r = CONN_BLOCKED;
-		LOOP_UNTIL(bench->loop,
-			   r != CONN_BLOCKED || (r = conn_readv(bench->client.conn, iov, 2, &n)) !=
-							CONN_BLOCKED);
-		assert_int_equal(r, CONN_OK);
-		assert_int_equal(n, 10);
-		assert_memory_equal(a, "0123", 4);
-		assert_memory_equal(b, "456789", 6);
-		conn_close(TAKE(bench->client.conn));
-		conn_close(TAKE(bench->server.conn));
-	}
-}
-
 static void reset_breaks_a_conn_with_a_reason(void **state)
 {
 	struct bench *bench = *state;
@@ -611,7 +585,6 @@ int main(void)
 		BENCH_TEST(reader_that_pauses_is_woken_when_it_wants_again),
 		BENCH_TEST(finished_plain_conn_still_reads),
 		BENCH_TEST(finished_tls_conn_still_reads),
-		BENCH_TEST(vectors_are_filled_in_order),
 		BENCH_TEST(reset_breaks_a_conn_with_a_reason),
 		BENCH_TEST(reset_of_ours_is_no_good_end_for_the_other_side),
 		BENCH_TEST(what_came_before_a_failed_write_can_still_be_read),
