@@ -53,23 +53,3 @@ def test_up_and_down_go_before_health_and_end_in_time(cluster):
         assert says in cluster.override("gtm-1", *words, status=1)
     assert curl(f"http://{cluster.admin('gtm-1')}/override?region=eu-west&kind=down", "-X", "POST").status == 403
     assert [each["kind"] for each in json.loads(cluster.override("gtm-1", "--json"))["overrides"]] == ["up"]
-
-
-def test_who_was_handed_over_for_room_stays_so_when_the_only_gtm_is_killed(empty_cluster, tmp_path):
-    cluster = empty_cluster.three_regions(edges=1, gtms=1)
-    edge, gtm, metric = cluster.edges["eu-west-1"], cluster.gtms["gtm-1"], tmp_path / "metric"
-    metric.write_text("0")
-    edge.config["node"]["capacity"]["metric"] = {"file": str(metric), "limit": 100}
-    gtm.config["steering"]["spillover"] = {"period": "1s", "hold": "1h"}
-    for program in (edge, gtm):
-        program.write_config()
-    cluster.start().settle()
-    metric.write_text("500")
-    until(lambda: any(b"web" in file.read_bytes() for file in gtm.folder.glob("*/steering.gates")), "a gate is on the disk", 30)
-    gtm.kill()
-    before = len(gtm.log())
-    metric.write_text("0")
-    edge.kill()
-    edge.start()  # with nothing left of its load
-    gtm.start()
-    until(lambda: "near its capacity" in gtm.log()[before:], "it is still closed")

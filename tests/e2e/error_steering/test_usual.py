@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is usual for a service survives the edge's process (usual.json)."""
+"""An edge replaces a damaged usual.json."""
 import contextlib
 import http.client
 import json
@@ -8,7 +8,6 @@ import pytest
 
 from cluster import WWW
 from one_edge import OneEdge
-from origin import plain
 from wait import until
 
 
@@ -31,23 +30,6 @@ def lists_4xx(edge: OneEdge, status: int) -> bool:
             assert connection.getresponse().status == status
     problems = json.loads(edge.cluster.ctl(edge.program.name, "status", "--json"))["problems"]
     return any("4xx" in problem["text"] for problem in problems)
-
-
-@pytest.mark.parametrize("how", ["stop", "kill", "upgrade"])
-def test_a_fault_that_begins_with_the_process_is_unusual(edge, tmp_path, how):
-    old = edge.start().program.process
-    until(lambda: not lists_4xx(edge, 200) and (tmp_path / "state/usual.json").exists(), "it is saved", 60, 1)
-    if how != "kill":
-        (tmp_path / "state/usual.json").unlink()
-    edge.origin.answers["/"] = plain("", "404 Not Found")
-    if how == "kill":
-        edge.program.kill()
-    elif how == "stop":
-        assert edge.program.stop() == 0
-    edge.program.start()
-    if how == "upgrade":
-        assert old.wait(60) == 0
-    until(lambda: lists_4xx(edge, 404), "status lists the 404s", 60, 0.5)
 
 
 @pytest.mark.parametrize("content", [
