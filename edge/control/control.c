@@ -96,7 +96,6 @@ static struct daemon *edge_create(const struct program_start *start)
 	control->env.loop = start->loop;
 	control->env.initial = edge_config_ref(start->config);
 	control->env.config = edge_config_ref(start->config);
-	control->purge_relay = (struct purge_relay){ &control->env, .old_fd = -1, .new_fd = -1 };
 	edge_rescue_init(control);
 	const struct edge_conf *edge = control->env.initial->edge;
 	control->daemon.arg = control;
@@ -128,13 +127,12 @@ static void on_upgrade_call(json_int_t id, const json_t *call, void *arg)
 static bool edge_init_purges(struct edge_control *control)
 {
 	const struct edge_env *env = &control->env;
-	struct purge_relay *relay = &control->purge_relay;
-
 	struct upgrade_link *link = control->upgrade_link =
-		upgrade_link_new(env, relay, on_upgrade_call, control);
+		upgrade_link_new(env, on_upgrade_call, control);
+
 	control->cache_upgrade = cache_upgrade_new(env, link);
-	control->local_purge = local_purge_new(env, link, relay);
-	control->cluster_purge = cluster_purge_new(env, link, relay, control->local_purge);
+	control->local_purge = local_purge_new(env, link);
+	control->cluster_purge = cluster_purge_new(env, link, control->local_purge);
 	control->purge_queue =
 		purge_queue_new(env, link, control->local_purge, control->cluster_purge);
 	control->bad_content = bad_content_new(env, control->local_purge, control->cluster_purge);
@@ -463,7 +461,6 @@ static void edge_fini(void *arg)
 	purge_queue_free(control->purge_queue);
 	cluster_purge_free(control->cluster_purge);
 	local_purge_free(control->local_purge);
-	free(control->upgrade_link);
 	purge_requests_close(&control->purge_inbox);
 	edge_logs_close(control);
 	trace_exporter_free(control->exporter);
@@ -483,7 +480,7 @@ static void edge_destroy(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	self_check_free(control->self_check);
-	purge_relay_close(&control->purge_relay);
+	upgrade_link_free(control->upgrade_link);
 	cache_upgrade_free(control->cache_upgrade);
 	edge_config_unref(control->env.config);
 	edge_config_unref(control->env.initial);

@@ -62,7 +62,6 @@ struct edge_control {
 	_Atomic int64_t n_open;          /* client connections of all workers */
 
 	/* Purges and the binary upgrade. Pointers are owned. */
-	struct purge_relay purge_relay;
 	struct upgrade_link *upgrade_link;
 	struct cache_upgrade *cache_upgrade;
 	struct local_purge *local_purge;

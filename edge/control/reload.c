@@ -321,7 +321,7 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 	if (r == 0)
 		job->watch = NULL;
 	if (r == 0 && config && config->is_revert && control->is_undo)
-		undo_purge(&control->env, &control->purge_relay, control->cluster_purge,
+		undo_purge(&control->env, control->upgrade_link, control->cluster_purge,
 			   job->before);
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);

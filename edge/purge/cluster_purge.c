@@ -26,8 +26,7 @@ struct purge_catch_up {
 
 struct cluster_purge {
 	const struct edge_env *env;
-	const struct upgrade_link *link;
-	struct purge_relay *relay;
+	struct upgrade_link *link;
 	struct local_purge *local;
 	LIST_HEAD(, pending_purge) pending;
 	struct purge_sources positions; /* of each member */
@@ -207,7 +206,7 @@ static int apply_unknown_event(struct cluster_purge *purges, const struct cluste
 	if (task->kind != CLUSTER_PURGE)
 		return err_pass(edge_purge_skip(config, purge));
 	log_revalidation(config, "unknown");
-	purge_relay_send(purges->relay, NULL, 0);
+	upgrade_link_relay(purges->link, NULL, 0);
 	return err_pass(revalidate_stores(config, purge->source, purge->number));
 }
 
@@ -247,7 +246,7 @@ static int apply_cluster_task(struct cluster_purge *purges, const struct cluster
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
 		log_revalidation(purges->env->config, task->revalidate);
-		purge_relay_send(purges->relay, NULL, 0);
+		upgrade_link_relay(purges->link, NULL, 0);
 		r = revalidate_for_gap(purges, task);
 	}
 	if (r < 0 || task->number == 0)
@@ -259,7 +258,7 @@ static int apply_cluster_task(struct cluster_purge *purges, const struct cluster
 	if (!known)
 		return err_pass(apply_unknown_event(purges, task, &purge));
 	r = apply_cluster_purge(purges->env->config, &purge, ret_n);
-	purge_relay_send(purges->relay, &purge, *ret_n);
+	upgrade_link_relay(purges->link, &purge, *ret_n);
 	edge_purge_log(purges->env->config, &purge, *ret_n);
 	return err_pass(r);
 }
@@ -329,15 +328,13 @@ void cluster_purge_cancel(struct cluster_purge *purges)
 		pending->fn = NULL;
 }
 
-struct cluster_purge *cluster_purge_new(const struct edge_env *env, const struct upgrade_link *link,
-					struct purge_relay *relay, struct local_purge *local)
+struct cluster_purge *cluster_purge_new(const struct edge_env *env, struct upgrade_link *link,
+					struct local_purge *local)
 {
 	struct cluster_purge *purges = malloc(sizeof(*purges));
 
 	if (purges)
-		*purges = (struct cluster_purge){
-			.env = env, .link = link, .relay = relay, .local = local
-		};
+		*purges = (struct cluster_purge){ .env = env, .link = link, .local = local };
 	return purges;
 }
 

@@ -9,8 +9,8 @@
 #include "edge/purge/local_purge.h"
 
 /* NULL: out of memory. Free it after the mailbox has closed; that accepts NULL. */
-struct cluster_purge *cluster_purge_new(const struct edge_env *env, const struct upgrade_link *link,
-					struct purge_relay *relay, struct local_purge *local);
+struct cluster_purge *cluster_purge_new(const struct edge_env *env, struct upgrade_link *link,
+					struct local_purge *local);
 void cluster_purge_free(struct cluster_purge *purges);
 /* Prepares the handler of cluster purges. Free *ret_positions after joining. Errors: -ENOMEM. */
 int cluster_purge_start(struct cluster_purge *purges, struct cluster_event_handler *ret_handler,

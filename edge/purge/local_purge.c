@@ -16,8 +16,7 @@ enum { SYNC_TIMEOUT_MS = 5000, SWEEP_MS = 50, SWEEP_STEPS = 8 };
 
 struct local_purge {
 	const struct edge_env *env;
-	const struct upgrade_link *link;
-	struct purge_relay *relay;
+	struct upgrade_link *link;
 	TAILQ_HEAD(, purge_wait) waits; /* oldest first */
 	struct loop_timer sweep;
 };
@@ -178,20 +177,19 @@ int local_purge_run(struct local_purge *local, const struct edge_purge *purge, c
 
 	if (r != EDGE_PURGE_DONE)
 		return r;
-	purge_relay_send(local->relay, purge, n);
+	upgrade_link_relay(local->link, purge, n);
 	edge_purge_log(local->env->config, purge, n);
 	local_purge_sync(local, n, fn, arg);
 	return 0;
 }
 
-struct local_purge *local_purge_new(const struct edge_env *env, const struct upgrade_link *link,
-				    struct purge_relay *relay)
+struct local_purge *local_purge_new(const struct edge_env *env, struct upgrade_link *link)
 {
 	struct local_purge *local = malloc(sizeof(*local));
 
 	if (!local)
 		return NULL;
-	*local = (struct local_purge){ .env = env, .link = link, .relay = relay };
+	*local = (struct local_purge){ .env = env, .link = link };
 	TAILQ_INIT(&local->waits);
 	loop_timer_init(&local->sweep, env->loop, on_cache_sweep_timer, local);
 	return local;

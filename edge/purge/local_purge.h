@@ -18,8 +18,7 @@ struct purge_result {
 typedef void (*purge_done_fn)(void *arg, const struct purge_result *purged);
 
 /* NULL: out of memory. Free it after the mailbox has closed; that accepts NULL. */
-struct local_purge *local_purge_new(const struct edge_env *env, const struct upgrade_link *link,
-				    struct purge_relay *relay);
+struct local_purge *local_purge_new(const struct edge_env *env, struct upgrade_link *link);
 void local_purge_free(struct local_purge *local);
 void local_purge_start_sweep(struct local_purge *local); /* after each cache_stores_apply() */
 

@@ -94,7 +94,7 @@ static void log_undo_failure(const char *name, int r)
 				"run `meridianctl purge`"));
 }
 
-static void purge_undone_service(const struct edge_config *config, struct purge_relay *relay,
+static void purge_undone_service(const struct edge_config *config, struct upgrade_link *link,
 				 const char *name)
 {
 	char text[PURGE_MAX_BYTES];
@@ -109,7 +109,7 @@ static void purge_undone_service(const struct edge_config *config, struct purge_
 		if (r < 0)
 			log_undo_failure(name, r);
 	}
-	purge_relay_send(relay, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text }, 0);
+	upgrade_link_relay(link, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text }, 0);
 	LOG_INFO("cache.purge", kv_str("kind", "undo"), kv_str("what", name),
 		 kv_bool("soft", false), kv_uint("records", config->edge->n_stores));
 }
@@ -128,7 +128,7 @@ static void purge_undone_copies(struct cluster_purge *cluster, const char *name)
 		log_undo_failure(name, r);
 }
 
-void undo_purge(const struct edge_env *env, struct purge_relay *relay,
+void undo_purge(const struct edge_env *env, struct upgrade_link *link,
 		struct cluster_purge *cluster, const struct edge_config *undone)
 {
 	const struct edge_config *restored = env->config;
@@ -150,7 +150,7 @@ void undo_purge(const struct edge_env *env, struct purge_relay *relay,
 		if (json_equal(settings, json_object_get(after, service->name)) &&
 		    !(hosts_differ && has_host_pattern(service)))
 			continue;
-		purge_undone_service(restored, relay, service->name);
+		purge_undone_service(restored, link, service->name);
 		if (env->daemon->cluster && service_shares_cache(service))
 			purge_undone_copies(cluster, service->name);
 	}

@@ -8,5 +8,5 @@
 #include "edge/purge/cluster_purge.h"
 
 /* Call after the workers were sent the restored configuration. Errors are logged. */
-void undo_purge(const struct edge_env *env, struct purge_relay *relay,
+void undo_purge(const struct edge_env *env, struct upgrade_link *link,
 		struct cluster_purge *cluster, const struct edge_config *undone);

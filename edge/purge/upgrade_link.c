@@ -13,8 +13,10 @@
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "edge/cache/transfer.h"
+#include "edge/purge/cluster_purge.h"
 
 enum { LINK_PACKET_BYTES = 32 << 10, PAUSE_MS = 15000 /* a hung disk fails a purge after 5 s */ };
+enum { RELAY_PACKET_BYTES = 2 * PURGE_MAX_BYTES, CONFIRM_MS = 250 };
 enum { FD_RELAY, FD_LINK, N_FDS };
 
 struct link_end {
@@ -30,7 +32,6 @@ struct link_end {
 
 struct upgrade_link {
 	const struct edge_env *env;
-	struct purge_relay *relay;
 	upgrade_call_fn on_call;
 	void *arg;
 	bool is_paused; /* the new process has, or is opening, the files that record purges */
@@ -38,7 +39,119 @@ struct upgrade_link {
 	int channel; /* until the new process has connected; else -1 */
 	struct loop_io channel_io;
 	json_int_t last_id;
+	int old_relay, new_relay; /* to the previous and the next process; -1: none */
+	size_t n_unconfirmed;     /* purges, by the previous process */
+	struct loop_io relay_io;  /* of `new_relay` */
 };
+
+/* ---- the purge relay ---- */
+
+/* A packet is a purge in the format of a cluster event, and one byte confirms it. The old process
+ * derives the cache keys itself, because its routes and stores may differ. */
+
+static const struct edge_purge unknown_purge = { .kind = PURGE_ALL, .how = PURGE_MODE_REVALIDATE };
+
+static void purge_relay_read_confirmations(struct upgrade_link *link)
+{
+	uint8_t byte;
+
+	while (recv(link->old_relay, &byte, 1, 0) == 1)
+		link->n_unconfirmed -= link->n_unconfirmed > 0;
+}
+
+/* It blocks, so that no purge is confirmed early. A frozen process causes only one wait. */
+void upgrade_link_relay(struct upgrade_link *link, const struct edge_purge *purge,
+			unsigned n_records)
+{
+	struct edge_purge event = purge ? *purge : unknown_purge;
+	struct pollfd reply = { .fd = link->old_relay, .events = POLLIN };
+	CLEANUP(buf_fini) struct buf packet;
+
+	buf_init(&packet, RELAY_PACKET_BYTES);
+	if (link->old_relay < 0 || link->env->daemon->phase == DAEMON_STARTING)
+		return;
+	purge_relay_read_confirmations(link);
+	/* The scopes cover the URL here. Its service may have another name there. */
+	if (n_records && (event.kind == PURGE_URL || event.kind == PURGE_PREFIX))
+		event.scopes = SPAN_NONE;
+	purge_event_put(&packet, &event);
+	link->n_unconfirmed++;
+	if (packet.failed || send(link->old_relay, packet.at, packet.len, MSG_NOSIGNAL) < 0)
+		fd_drop(&link->old_relay);
+	else if (link->n_unconfirmed == 1)
+		(void)poll(&reply, 1, CONFIRM_MS);
+}
+
+static void purge_relay_adopt(struct upgrade_link *link, int fd)
+{
+	purge_relay_read_confirmations(link);
+	bool has_missed = link->n_unconfirmed > 0;
+	fd_drop(&link->old_relay);
+	link->old_relay = fd;
+	link->n_unconfirmed = 0;
+	if (has_missed)
+		upgrade_link_relay(link, NULL, 0);
+}
+
+static void purge_relay_close(struct upgrade_link *link)
+{
+	loop_io_stop(&link->relay_io);
+	fd_drop(&link->old_relay);
+	fd_drop(&link->new_relay);
+}
+
+/* Later purges cannot reach this process, nor any older one. */
+static void purge_relay_fail(struct upgrade_link *link)
+{
+	for (size_t i = 0; i < link->env->config->edge->n_stores; i++)
+		cache_disable(link->env->config->caches[i]);
+	if (link->env->config->edge->n_stores)
+		LOG_WARN("cache.disabled");
+	purge_relay_close(link);
+}
+
+static bool purge_relay_apply(struct upgrade_link *link, struct span packet)
+{
+	char reterr[EDGE_PURGE_ERROR_MAX];
+	struct edge_purge purge;
+	unsigned n;
+
+	if (!purge_event_read(packet, &purge))
+		purge = unknown_purge;
+	int r = edge_purge(link->env->config, &purge, &n, reterr);
+	if (r == -EMSGSIZE)
+		r = edge_purge(link->env->config, &unknown_purge, &n, reterr);
+	upgrade_link_relay(link, &purge, n);
+	return r == 0 || r == -EINVAL; /* its host is not served here */
+}
+
+static void purge_relay_on_readable(void *arg)
+{
+	struct upgrade_link *link = arg;
+	uint8_t packet[RELAY_PACKET_BYTES];
+	ssize_t n = recv(link->new_relay, packet, sizeof(packet), 0);
+
+	if (n < 0 && errno == EAGAIN)
+		return;
+	if (n > 0 && purge_relay_apply(link, span_of(packet, (size_t)n)))
+		(void)send(link->new_relay, "", 1, MSG_NOSIGNAL);
+	else
+		purge_relay_fail(link);
+}
+
+static void purge_relay_start(struct upgrade_link *link)
+{
+	if (link->new_relay < 0) {
+		purge_relay_fail(link);
+		return;
+	}
+	loop_io_init(&link->relay_io, link->env->loop, link->new_relay, purge_relay_on_readable,
+		     NULL, link);
+	if (loop_io_want(&link->relay_io, true, false) < 0)
+		purge_relay_fail(link);
+}
+
+/* ---- calls ---- */
 
 static void on_link_readable(void *arg);
 
@@ -122,10 +235,10 @@ bool upgrade_link_is_open(const struct upgrade_link *link, enum upgrade_peer to)
 
 bool upgrade_link_has_relay(const struct upgrade_link *link, enum upgrade_peer to)
 {
-	struct pollfd old = { .fd = link->relay->old_fd };
+	struct pollfd old = { .fd = link->old_relay };
 
 	if (to == UPGRADE_NEW)
-		return link->relay->new_fd >= 0;
+		return link->new_relay >= 0;
 	return old.fd >= 0 && poll(&old, 1, 0) == 0;
 }
 
@@ -153,7 +266,7 @@ static void link_end_dispatch(struct link_end *end, const json_t *message, int f
 	} else if (has_text(message, "call", "reopen")) {
 		daemon_reopen_logs(link->env->daemon);
 	} else if (has_text(message, "call", "adopt")) {
-		purge_relay_adopt(link->relay, TAKE_FD(fds[FD_RELAY]));
+		purge_relay_adopt(link, TAKE_FD(fds[FD_RELAY]));
 		link_end_open(end, TAKE_FD(fds[FD_LINK]));
 	} else if (json_object_get(message, "call")) {
 		link->on_call(number_at(message, "id"), message, link->arg);
@@ -202,7 +315,7 @@ void upgrade_link_connect(struct upgrade_link *link, int channel)
 		theirs[i] = pair[1];
 	}
 	if (theirs[n - 1] >= 0 && sock_send_fds(channel, (struct iovec){ &byte, 1 }, theirs, n)) {
-		purge_relay_adopt(link->relay, TAKE_FD(ours[FD_RELAY]));
+		purge_relay_adopt(link, TAKE_FD(ours[FD_RELAY]));
 		link_end_open(&link->ends[UPGRADE_OLD], TAKE_FD(ours[FD_LINK]));
 	}
 	for (size_t i = 0; i < N_FDS; i++) {
@@ -258,7 +371,7 @@ static void on_link_channel_readable(void *arg)
 	if (sock_receive_fds(link->channel, (struct iovec){ &byte, 1 }, fds, &n_fds) == -EAGAIN)
 		return;
 	link_close_channel(link);
-	purge_relay_accept(link->relay, fds[FD_RELAY]);
+	link->new_relay = fds[FD_RELAY];
 	link_end_open(&link->ends[UPGRADE_NEW], fds[FD_LINK]);
 }
 
@@ -267,7 +380,7 @@ void upgrade_link_listen(struct upgrade_link *link, int channel)
 	link->is_paused = false;
 	link_close_channel(link); /* these three may remain from a failed upgrade */
 	link_end_close(&link->ends[UPGRADE_NEW]);
-	purge_relay_accept(link->relay, -1);
+	fd_drop(&link->new_relay);
 	link->channel = fcntl(channel, F_DUPFD_CLOEXEC, 0);
 	if (link->channel < 0)
 		return;
@@ -293,12 +406,12 @@ void upgrade_link_commit(struct upgrade_link *link)
 	if (link->channel >= 0)
 		on_link_channel_readable(link);
 	link_close_channel(link);
-	purge_relay_start(link->relay);
+	purge_relay_start(link);
 }
 
 void upgrade_link_leave(struct upgrade_link *link)
 {
-	const int fds[N_FDS] = { link->relay->old_fd, link->ends[UPGRADE_OLD].fd };
+	const int fds[N_FDS] = { link->old_relay, link->ends[UPGRADE_OLD].fd };
 
 	if (link->env->daemon->has_successor && fds[FD_RELAY] >= 0)
 		(void)link_end_send(&link->ends[UPGRADE_NEW], json_pack("{s:s}", "call", "adopt"),
@@ -308,8 +421,8 @@ void upgrade_link_leave(struct upgrade_link *link)
 		link_end_close(&link->ends[i]);
 }
 
-struct upgrade_link *upgrade_link_new(const struct edge_env *env, struct purge_relay *relay,
-				      upgrade_call_fn on_call, void *arg)
+struct upgrade_link *upgrade_link_new(const struct edge_env *env, upgrade_call_fn on_call,
+				      void *arg)
 {
 	struct upgrade_link *link = malloc(sizeof(*link));
 
@@ -317,13 +430,21 @@ struct upgrade_link *upgrade_link_new(const struct edge_env *env, struct purge_r
 		return NULL;
 	*link = (struct upgrade_link){
 		.env = env,
-		.relay = relay,
 		.on_call = on_call,
 		.arg = arg,
 		.ends = { { .link = link, .fd = -1 }, { .link = link, .fd = -1 } },
 		.channel = -1,
+		.old_relay = -1,
+		.new_relay = -1,
 		/* An adopted process may still reply to the calls of the one that has left. */
 		.last_id = (json_int_t)getpid() << 32,
 	};
 	return link;
+}
+
+void upgrade_link_free(struct upgrade_link *link)
+{
+	if (link)
+		purge_relay_close(link);
+	free(link);
 }

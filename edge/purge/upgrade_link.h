@@ -7,7 +7,8 @@
 #pragma once
 
 #include "core/base/json.h"
-#include "edge/purge/purge_relay.h"
+#include "edge/conf/edge_env.h"
+#include "edge/purge/purge_url_keys.h"
 
 struct upgrade_link;
 
@@ -19,9 +20,10 @@ typedef void (*upgrade_reply_fn)(const json_t *reply, void *arg);
 /* Serves a call that the link does not handle itself. `call` is borrowed. */
 typedef void (*upgrade_call_fn)(json_int_t id, const json_t *call, void *arg);
 
-/* NULL: out of memory. Release it with upgrade_link_leave(), and then free(). */
-struct upgrade_link *upgrade_link_new(const struct edge_env *env, struct purge_relay *relay,
-				      upgrade_call_fn on_call, void *arg);
+/* NULL: out of memory. Call upgrade_link_leave() before you free it. */
+struct upgrade_link *upgrade_link_new(const struct edge_env *env, upgrade_call_fn on_call,
+				      void *arg);
+void upgrade_link_free(struct upgrade_link *link); /* accepts NULL */
 
 /* Takes ownership of `call`. If it returns true, `fn` runs once, later. It returns false without a
  * peer, or with too many unanswered calls. */
@@ -42,6 +44,11 @@ void upgrade_link_connect(struct upgrade_link *link, int channel);
 /* Blocks until the old process has stopped writing the files that record purges. Errors:
  * -ETIMEDOUT (logged). */
 int upgrade_link_pause_old(struct upgrade_link *link);
+/* Only the new process gets purges, but the old one still answers its open connections. Call this
+ * before a purge is confirmed, with the count from edge_purge(). If `purge` is NULL, any object may
+ * have been purged. */
+void upgrade_link_relay(struct upgrade_link *link, const struct edge_purge *purge,
+			unsigned n_records);
 
 /* ---- the old process ---- */
 
