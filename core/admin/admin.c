@@ -519,9 +519,8 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 								     .arg = listener } };
 		loop_timer_init(&listener->sweep, loop, on_admin_sweep, listener);
 	}
-	int r = admin_routes_open(admin);
-	if (r == 0)
-		r = admin_files_open(admin);
+	admin_routes_open(admin);
+	int r = admin_files_open(admin);
 	if (r == 0 && conf->listen.len)
 		r = admin_listener_open(&admin->listeners[ADMIN_VIA_PLAIN], socks, &conf->listen);
 	if (r == 0 && conf->tls.set)

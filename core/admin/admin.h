@@ -95,9 +95,9 @@ struct admin_request {
 /* Registers a handler for the exact `path`. POST, PUT and DELETE count as changes, and get 403
  * without write permission; GET of the same path needs only read permission. `help` is the route's
  * line in the index; "" hides it. An operator key needs the scope admin, unless route_scopes.c
- * lists the route. */
-int admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
-		    const char *help);
+ * lists the route. Both strings are borrowed. */
+void admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn,
+		     void *arg, const char *help);
 /* Lets other members read the route. Those with one of `roles` may also make changes. */
 void admin_route_share(struct admin *admin, const char *path, unsigned roles);
 /* The cluster TLS endpoint, and only it, serves the route without a signature, for all of its

@@ -41,6 +41,16 @@ struct admin_listener {
 	struct loop_timer sweep; /* runs while there are connections */
 };
 
+enum { ADMIN_MAX_ROUTES = 128 }; /* the code fixes their number */
+struct admin_route {
+	const char *path, *help;
+	unsigned methods;
+	bool is_shared, allows_anonymous;
+	unsigned roles; /* of members that may make changes */
+	admin_fn fn;
+	void *arg;
+};
+
 struct admin {
 	uint32_t kind;
 	struct loop *loop;
@@ -52,7 +62,8 @@ struct admin {
 	char token[ADMIN_MAX_TOKEN_BYTES + 1];
 	size_t token_len; /* 0: no token */
 
-	TAILQ_HEAD(, admin_route) routes;
+	struct admin_route routes[ADMIN_MAX_ROUTES];
+	size_t n_routes;
 	LIST_HEAD(, admin_deferred) deferred;
 	struct admin_relay relay;       /* forward NULL: none */
 	struct sock_registry *socks;    /* borrowed */
@@ -102,7 +113,7 @@ void admin_operator_disown(struct admin_caller *caller, struct admin_signer *sig
 /* Adds the headers of every response. `content_type` NULL: plain text. */
 void admin_add_headers(struct evhttp_request *req, const char *content_type);
 
-int admin_routes_open(struct admin *admin);   /* Errors: -ENOMEM. */
+void admin_routes_open(struct admin *admin);
 void admin_routes_close(struct admin *admin); /* deferred requests get 503 */
 /* Responds with 403. It is called instead of admin_serve(). */
 void admin_refuse(const struct admin_request *original, const char *reason);

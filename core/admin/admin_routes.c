@@ -15,16 +15,6 @@
 
 enum { MAX_ANSWER_BYTES = 64 << 20 };
 
-struct admin_route {
-	TAILQ_ENTRY(admin_route) link;
-	char *path, *help; /* owned */
-	unsigned methods;
-	bool is_shared, allows_anonymous;
-	unsigned roles; /* of members that may make changes */
-	admin_fn fn;
-	void *arg;
-};
-
 struct admin_deferred {
 	LIST_ENTRY(admin_deferred) link;
 	struct admin_request request; /* what the response and the audit log need */
@@ -44,43 +34,22 @@ const char *admin_method_name(unsigned method)
 
 static struct admin_route *admin_route_find(struct admin *admin, struct span path)
 {
-	struct admin_route *route;
-
-	TAILQ_FOREACH (route, &admin->routes, link) {
-		if (span_eq(span_str(route->path), path))
-			return route;
+	for (size_t i = 0; i < admin->n_routes; i++) {
+		if (span_eq(span_str(admin->routes[i].path), path))
+			return &admin->routes[i];
 	}
 	return NULL;
 }
 
-static void admin_route_free(struct admin_route *route)
-{
-	free(route->path);
-	free(route->help);
-	free(route);
-}
-
-int admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn, void *arg,
-		    const char *help)
+void admin_route_add(struct admin *admin, const char *path, unsigned methods, admin_fn fn,
+		     void *arg, const char *help)
 {
 	MUST(admin->kind == ADMIN_KIND && path[0] == '/' &&
 	     !admin_route_find(admin, span_str(path)));
-	struct admin_route *route = calloc(1, sizeof(*route));
-	if (!route)
-		return err_new(-ENOMEM);
-	*route = (struct admin_route){
-		.path = strdup(path),
-		.help = strdup(help),
-		.methods = methods,
-		.fn = fn,
-		.arg = arg,
+	MUST(admin->n_routes < ARRAY_LEN(admin->routes));
+	admin->routes[admin->n_routes++] = (struct admin_route){
+		.path = path, .help = help, .methods = methods, .fn = fn, .arg = arg
 	};
-	if (!route->path || !route->help) {
-		admin_route_free(route);
-		return err_new(-ENOMEM);
-	}
-	TAILQ_INSERT_TAIL(&admin->routes, route, link);
-	return 0;
 }
 
 void admin_set_unhealthy(struct admin *admin, const char *text)
@@ -372,9 +341,10 @@ static void serve_healthz(struct admin_request *request, void *arg)
 static void serve_route_index(struct admin_request *request, void *arg)
 {
 	const struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
-	const struct admin_route *route;
 
-	TAILQ_FOREACH (route, &admin->routes, link) {
+	for (size_t i = 0; i < admin->n_routes; i++) {
+		const struct admin_route *route = &admin->routes[i];
+
 		for (unsigned method = ADMIN_GET; method <= ADMIN_DELETE; method <<= 1) {
 			if ((route->methods & method) && route->help[0])
 				buf_printf(request->out, "%-6s %-24s %s\n",
@@ -399,34 +369,24 @@ static void serve_audit(struct admin_request *request, void *arg)
 				 json_pack("{s:o}", "changes", audit_latest(admin->audit)));
 }
 
-int admin_routes_open(struct admin *admin)
+void admin_routes_open(struct admin *admin)
 {
-	TAILQ_INIT(&admin->routes);
 	LIST_INIT(&admin->deferred);
-	int r = admin_route_add(admin, "/", ADMIN_GET, serve_route_index, admin, "this list");
-
-	if (r == 0)
-		r = admin_route_add(admin, "/healthz", ADMIN_GET, serve_healthz, admin,
-				    "health check: 200, or 503 while an edge is draining");
-	if (r == 0)
-		r = admin_route_add(admin, "/metrics", ADMIN_GET, serve_metrics, NULL,
-				    "Prometheus metrics");
-	if (r == 0)
-		r = admin_route_add(admin, "/audit", ADMIN_GET, serve_audit, admin,
-				    "the latest entries of the audit log");
-	return err_pass(r);
+	admin_route_add(admin, "/", ADMIN_GET, serve_route_index, admin, "this list");
+	admin_route_add(admin, "/healthz", ADMIN_GET, serve_healthz, admin,
+			"health check: 200, or 503 while an edge is draining");
+	admin_route_add(admin, "/metrics", ADMIN_GET, serve_metrics, NULL, "Prometheus metrics");
+	admin_route_add(admin, "/audit", ADMIN_GET, serve_audit, admin,
+			"the latest entries of the audit log");
 }
 
 void admin_routes_close(struct admin *admin)
 {
-	struct admin_route *route, *next_route;
 	struct admin_deferred *deferred, *next_deferred;
 
 	if (admin->relay.forward)
 		admin->relay.on_close(admin->relay.arg);
 	LIST_FOREACH_SAFE (deferred, &admin->deferred, link, next_deferred)
 		admin_complete(deferred, serve_shutdown, NULL);
-	TAILQ_FOREACH_SAFE (route, &admin->routes, link, next_route)
-		admin_route_free(route);
 	free(admin->unhealthy);
 }

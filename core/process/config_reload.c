@@ -739,21 +739,15 @@ static void serve_config_apply(struct admin_request *request, void *arg)
 			arg, request, admin_query(request, "staged") ? RELOAD_STAGED : "", false);
 }
 
-int reload_add_routes(struct reload *reload, struct admin *admin)
+void reload_add_routes(struct reload *reload, struct admin *admin)
 {
-	int r = admin_route_add(admin, "/config", ADMIN_GET, serve_config, reload,
-				"the running configuration, with secrets hidden");
-
-	if (r == 0)
-		r = admin_route_add(
-			admin, "/config/check", ADMIN_POST, serve_config_check, reload,
+	admin_route_add(admin, "/config", ADMIN_GET, serve_config, reload,
+			"the running configuration, with secrets hidden");
+	admin_route_add(admin, "/config/check", ADMIN_POST, serve_config_check, reload,
 			"the changes that a reload would make, from the request body or the "
 			"member's file");
-	if (r == 0)
-		r = admin_route_add(
-			admin, "/config/apply", ADMIN_POST, serve_config_apply, reload,
+	admin_route_add(admin, "/config/apply", ADMIN_POST, serve_config_apply, reload,
 			"reloads and returns the result; ?staged=1: from FILE" RELOAD_STAGED);
-	return err_pass(r);
 }
 
 /* ---- setup and teardown ---- */

@@ -46,7 +46,7 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 void reload_use_text(struct reload *reload, const char *name, struct span text);
 void reload_free(struct reload *reload); /* before admin_close(); NULL is fine */
 /* Registers /config, /config/check and /config/apply. */
-int reload_add_routes(struct reload *reload, struct admin *admin);
+void reload_add_routes(struct reload *reload, struct admin *admin);
 /* Call it once the daemon is serving. Earlier requests stay queued until then. */
 void reload_start(struct reload *reload);
 /* Cancels the pending reloads, and refuses new ones. Call it before admin_close(). */

@@ -144,12 +144,10 @@ static int forget_route_open(const struct feature_env *env, void **ret_state)
 		return err_new(-ENOMEM);
 	*copy = *env;
 	*ret_state = copy;
-	int r = admin_route_add(env->admin, "/forget", ADMIN_POST | ADMIN_SAVES, on_forget_route,
-				copy,
-				"?members=NAME,ID removes dead or departed members on all members");
-	if (r == 0)
-		admin_route_share(env->admin, "/forget", ROLE_GTM);
-	return err_pass(r);
+	admin_route_add(env->admin, "/forget", ADMIN_POST | ADMIN_SAVES, on_forget_route, copy,
+			"?members=NAME,ID removes dead or departed members on all members");
+	admin_route_share(env->admin, "/forget", ROLE_GTM);
+	return 0;
 }
 
 extern const struct feature forget_feature;

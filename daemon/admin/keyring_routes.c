@@ -238,12 +238,10 @@ static void on_keyring_route(struct admin_request *request, void *arg)
 	buf_printf(request->out, "{\"id\":%u}", (unsigned)req.id);
 }
 
-int keyring_add_routes(struct admin *admin, struct keyring_routes *routes)
+void keyring_add_routes(struct admin *admin, struct keyring_routes *routes)
 {
-	int r = admin_route_add(
-		admin, "/keyring", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, on_keyring_route, routes,
-		"the gossip secrets and the members that have them; ?install=1, ?use=N, "
-		"?remove=N and &force=1 change them on all members");
-
-	return err_pass(r);
+	admin_route_add(admin, "/keyring", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, on_keyring_route,
+			routes,
+			"the gossip secrets and the members that have them; ?install=1, ?use=N, "
+			"?remove=N and &force=1 change them on all members");
 }

@@ -17,5 +17,4 @@ struct keyring_routes {
 	uint64_t used_revision;
 };
 
-/* Errors: -ENOMEM. */
-int keyring_add_routes(struct admin *admin, struct keyring_routes *routes);
+void keyring_add_routes(struct admin *admin, struct keyring_routes *routes);

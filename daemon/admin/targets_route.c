@@ -64,11 +64,10 @@ static int targets_route_open(const struct feature_env *env, void **ret_state)
 	if (!copy)
 		return err_new(-ENOMEM);
 	*copy = *env;
-	int r = admin_route_add(env->admin, "/targets", ADMIN_GET, on_targets_route, copy,
-				"[?role=edge|gtm][&port=N]: Prometheus HTTP service discovery");
-	if (r == 0)
-		admin_route_share(env->admin, "/targets", 0);
-	return err_pass(r);
+	admin_route_add(env->admin, "/targets", ADMIN_GET, on_targets_route, copy,
+			"[?role=edge|gtm][&port=N]: Prometheus HTTP service discovery");
+	admin_route_share(env->admin, "/targets", 0);
+	return 0;
 }
 
 extern const struct feature targets_feature;

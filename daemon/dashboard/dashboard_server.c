@@ -337,27 +337,19 @@ static void serve_dashboard_file(struct admin_request *request, void *arg)
 	buf_add(request->out, *file->bytes);
 }
 
-static int add_dashboard_routes(struct dashboard *dashboard, struct admin *admin)
+static void add_dashboard_routes(struct dashboard *dashboard, struct admin *admin)
 {
-	int r = 0;
-
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
-		r = admin_route_add(admin, files[i].path, ADMIN_GET, serve_dashboard_file,
-				    &files[i], i == 0 ? "the status page, for a browser" : "");
-	if (r == 0)
-		r = admin_route_add(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
-				    "regions, services, traffic and steering, as JSON");
-	if (r == 0)
-		r = admin_route_add(admin, "/overview/stream", ADMIN_GET, serve_stream, dashboard,
-				    "the same whenever it changes, as server-sent events");
-	if (r == 0)
-		r = admin_route_add(admin, "/events", ADMIN_GET, serve_events, dashboard,
-				    "[?after=AT_US]: this member's recent events");
-	if (r < 0)
-		return err_pass(r);
+	for (size_t i = 0; i < ARRAY_LEN(files); i++)
+		admin_route_add(admin, files[i].path, ADMIN_GET, serve_dashboard_file, &files[i],
+				i == 0 ? "the status page, for a browser" : "");
+	admin_route_add(admin, "/overview", ADMIN_GET, serve_overview, dashboard,
+			"regions, services, traffic and steering, as JSON");
+	admin_route_add(admin, "/overview/stream", ADMIN_GET, serve_stream, dashboard,
+			"the same whenever it changes, as server-sent events");
+	admin_route_add(admin, "/events", ADMIN_GET, serve_events, dashboard,
+			"[?after=AT_US]: this member's recent events");
 	admin_route_share(admin, "/overview", 0);
 	admin_route_share(admin, "/events", 0);
-	return 0;
 }
 
 int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_dashboard)
@@ -369,13 +361,11 @@ int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_da
 	dashboard->setup = *setup;
 	admin_sse_init(&dashboard->stream, setup->loop);
 	loop_timer_init(&dashboard->timer, setup->loop, on_overview_timer, dashboard);
-	int r = add_dashboard_routes(dashboard, setup->admin);
-	if (r < 0)
-		return err_pass(r);
+	add_dashboard_routes(dashboard, setup->admin);
 	dashboard->peers = peer_problems_new(setup->calls, round_end_locally, dashboard);
 	if (!dashboard->peers)
 		return err_new(-ENOMEM);
-	r = problem_gauges_new(setup->calls, problems_to_count, dashboard, &dashboard->gauges);
+	int r = problem_gauges_new(setup->calls, problems_to_count, dashboard, &dashboard->gauges);
 	if (r < 0) {
 		peer_problems_free(dashboard->peers);
 		return err_pass(r);

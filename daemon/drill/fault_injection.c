@@ -501,17 +501,15 @@ int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **
 	loop_timer_init(&inj->tick, inj->rpc_conf->loop, on_fault_tick, inj);
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &inj->metrics);
 	if (r == 0)
-		r = admin_route_add(
-			inj->rpc_conf->admin, "/drill/fault", ADMIN_GET | ADMIN_POST,
-			on_drill_fault_route, inj,
-			"the drill fault that is active on this member; POST ?do=end removes it");
-	if (r == 0)
 		r = remote_observer_api_new(inj->rpc_conf->loop, inj->rpc_conf->admin,
 					    allows_drills, inj, &inj->clients);
 	if (r < 0) {
 		fault_injector_free(inj);
 		return err_pass(r);
 	}
+	admin_route_add(inj->rpc_conf->admin, "/drill/fault", ADMIN_GET | ADMIN_POST,
+			on_drill_fault_route, inj,
+			"the drill fault that is active on this member; POST ?do=end removes it");
 	admin_route_share(inj->rpc_conf->admin, "/drill/fault", ROLE_GTM);
 	*ret_inj = inj;
 	return 0;

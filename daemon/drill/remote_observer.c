@@ -180,12 +180,9 @@ int remote_observer_api_new(struct loop *loop, struct admin *admin, bool (*is_al
 	handler->loop = loop;
 	handler->is_allowed = is_allowed;
 	handler->arg = arg;
-	int r = admin_route_add(
-		admin, "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE,
-		on_drill_clients_route, handler,
-		"the synthetic clients that this member runs for `meridianctl drill`");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(admin, "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE,
+			on_drill_clients_route, handler,
+			"the synthetic clients that this member runs for `meridianctl drill`");
 	admin_route_share(admin, "/drill/clients", ROLE_GTM);
 	*ret_handler = TAKE(handler);
 	return 0;

@@ -207,11 +207,10 @@ static int history_keeper_open(const struct feature_env *env, void **ret_state)
 	history_keeper_schedule(keeper);
 	(void)saved_state_open(&history_file, keeper);
 	open_history = &keeper->history;
-	int r = admin_route_add(env->admin, "/history", ADMIN_GET, history_route_serve, keeper,
-				"?since=1h: requests, errors, latency and cache hits over time");
-	if (r == 0)
-		admin_route_share(env->admin, "/history", 0);
-	return err_pass(r);
+	admin_route_add(env->admin, "/history", ADMIN_GET, history_route_serve, keeper,
+			"?since=1h: requests, errors, latency and cache hits over time");
+	admin_route_share(env->admin, "/history", 0);
+	return 0;
 }
 
 static void history_keeper_close(void *state)

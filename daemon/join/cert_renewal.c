@@ -306,20 +306,15 @@ static void on_renewal_route(struct admin_request *request, void *arg)
 	}
 }
 
-static int renewal_routes_add(struct cert_renewal *renewal)
+static void renewal_routes_add(struct cert_renewal *renewal)
 {
 	struct admin *admin = renewal->env->admin;
-	int r = admin_route_add(admin, RENEWER_PATH, ADMIN_GET, on_renewer_route, renewal, "");
-
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(admin, RENEWER_PATH, ADMIN_GET, on_renewer_route, renewal, "");
 	admin_route_share(admin, RENEWER_PATH, 0);
 	if (renewal->env->role != ROLE_GTM)
-		return 0;
-	r = admin_route_add(admin, RENEWAL_PATH, ADMIN_GET, on_renewal_route, renewal, "");
-	if (r == 0)
-		admin_route_share(admin, RENEWAL_PATH, 0);
-	return err_pass(r);
+		return;
+	admin_route_add(admin, RENEWAL_PATH, ADMIN_GET, on_renewal_route, renewal, "");
+	admin_route_share(admin, RENEWAL_PATH, 0);
 }
 
 /* ---- problems ---- */
@@ -393,7 +388,8 @@ static int cert_renewal_open(const struct feature_env *env, void **ret_state)
 	renewal->env = env;
 	loop_timer_init(&renewal->timer, env->loop, on_renewal_timer, renewal);
 	*ret_state = renewal;
-	return err_pass(renewal_routes_add(renewal));
+	renewal_routes_add(renewal);
+	return 0;
 }
 
 static int cert_renewal_joined(void *state)

@@ -184,11 +184,10 @@ int enrolments_open(struct enrolments *enrolments, const struct feature_env *env
 	if (!enrolments->members)
 		return err_new(-ENOMEM);
 	(void)saved_state_open(&enrolments_file, enrolments);
-	int r = admin_route_add(env->admin, "/enrolments", ADMIN_GET, serve_enrolments, enrolments,
-				"recent members, and the tokens with which this GTM enrolled them");
-	if (r == 0)
-		admin_route_share(env->admin, "/enrolments", 0);
-	return err_pass(r);
+	admin_route_add(env->admin, "/enrolments", ADMIN_GET, serve_enrolments, enrolments,
+			"recent members, and the tokens with which this GTM enrolled them");
+	admin_route_share(env->admin, "/enrolments", 0);
+	return 0;
 }
 
 void enrolments_close(struct enrolments *enrolments)

@@ -103,11 +103,9 @@ static int eviction_routes_open(const struct feature_env *env, void **ret_state)
 	if (!routes)
 		return err_new(-ENOMEM);
 	routes->env = env;
-	int r = admin_route_add(
-		env->admin, "/evictions", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, serve_evictions,
-		routes, "the evicted IDs; POST merges a list that the cluster key has signed");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(env->admin, "/evictions", ADMIN_GET | ADMIN_POST | ADMIN_SAVES,
+			serve_evictions, routes,
+			"the evicted IDs; POST merges a list that the cluster key has signed");
 	admin_route_share(env->admin, "/evictions", 0);
 	return env->role == ROLE_GTM && env->cluster_conf
 		       ? err_pass(issuer_transfer_open(&routes->issuer, env))

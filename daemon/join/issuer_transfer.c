@@ -200,12 +200,13 @@ int issuer_transfer_open(struct issuer_transfer *transfer, const struct feature_
 	*transfer = (struct issuer_transfer){ .env = env };
 	loop_timer_init(&transfer->timer, env->loop, on_issuer_timer, transfer);
 	int r = x25519_generate(transfer->private_key, transfer->public_key);
-	if (r == 0)
-		r = admin_route_add(env->admin, ISSUER_TRANSFER_PATH, ADMIN_POST | ADMIN_PUT,
-				    serve_issuer, transfer, "");
-	if (r == 0) /* an edge may relay a PUT */
-		admin_route_share(env->admin, ISSUER_TRANSFER_PATH, ROLE_EDGE | ROLE_GTM);
-	return err_pass(r);
+	if (r < 0)
+		return err_pass(r);
+	admin_route_add(env->admin, ISSUER_TRANSFER_PATH, ADMIN_POST | ADMIN_PUT, serve_issuer,
+			transfer, "");
+	/* An edge may relay a PUT. */
+	admin_route_share(env->admin, ISSUER_TRANSFER_PATH, ROLE_EDGE | ROLE_GTM);
+	return 0;
 }
 
 void issuer_transfer_close(struct issuer_transfer *transfer)

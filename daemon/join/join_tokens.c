@@ -601,17 +601,6 @@ static void serve_enrol(struct admin_request *request, void *arg)
 		enrol_member(table, request, body, &scope, hash);
 }
 
-static int enrol_add_route(struct token_table *table)
-{
-	int r = admin_route_add(
-		table->env->admin, "/enrol", ADMIN_POST, serve_enrol, table,
-		"enrols a host that has a join token; only at admin.cluster_listen");
-
-	if (r == 0)
-		admin_route_allow_anonymous(table->env->admin, "/enrol");
-	return err_pass(r);
-}
-
 /* ---- the feature ---- */
 
 /* Returns whether the table has changed. */
@@ -681,12 +670,13 @@ static int tokens_open(const struct feature_env *env, void **ret_state)
 		return err_new(-ENOMEM);
 	table->problems = (struct problem_source){ .fn = report_token_expiry, .arg = table };
 	problem_source_add(&table->problems);
-	r = admin_route_add(env->admin, "/tokens", ADMIN_GET | ADMIN_POST | ADMIN_DELETE,
-			    serve_tokens, table, "lists, creates or revokes join tokens");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(env->admin, "/tokens", ADMIN_GET | ADMIN_POST | ADMIN_DELETE, serve_tokens,
+			table, "lists, creates or revokes join tokens");
 	admin_route_share(env->admin, "/tokens", ROLE_GTM);
-	return err_pass(enrol_add_route(table));
+	admin_route_add(env->admin, "/enrol", ADMIN_POST, serve_enrol, table,
+			"enrols a host that has a join token; only at admin.cluster_listen");
+	admin_route_allow_anonymous(env->admin, "/enrol");
+	return 0;
 }
 
 static void tokens_close(void *arg)

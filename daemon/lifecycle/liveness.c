@@ -95,7 +95,7 @@ static void list_liveness_problems(struct problem_list *list, void *arg)
 			"or send SIGABRT to log a backtrace and then restart the process");
 }
 
-int liveness_start(struct daemon *daemon)
+void liveness_start(struct daemon *daemon)
 {
 	struct liveness *liveness = &daemon->liveness;
 
@@ -104,9 +104,8 @@ int liveness_start(struct daemon *daemon)
 	problem_source_add(&liveness->problems);
 	loop_timer_init(&liveness->timer, daemon->start.loop, on_liveness_timer, daemon);
 	on_liveness_timer(daemon);
-	return err_pass(admin_route_add(daemon->admin, "/livez", ADMIN_GET, on_livez_route,
-					liveness,
-					"liveness: 200, or 503 while a worker thread is stuck"));
+	admin_route_add(daemon->admin, "/livez", ADMIN_GET, on_livez_route, liveness,
+			"liveness: 200, or 503 while a worker thread is stuck");
 }
 
 void liveness_stop(struct daemon *daemon)

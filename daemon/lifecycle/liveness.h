@@ -28,8 +28,8 @@ struct liveness {
 	const char *unready;
 };
 
-/* Call when the workers run. Errors: -ENOMEM. */
-int liveness_start(struct daemon *daemon);
+/* Call when the workers run. */
+void liveness_start(struct daemon *daemon);
 void liveness_stop(struct daemon *daemon); /* also if it never started */
 /* Sets the program's own reason for /healthz to fail: a literal, or NULL. */
 void liveness_set_unready(struct daemon *daemon, const char *reason);

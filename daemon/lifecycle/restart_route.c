@@ -149,9 +149,9 @@ static int restart_route_open(const struct feature_env *env, void **ret_state)
 	route->daemon = CONTAINER_OF(env->mailbox, struct daemon, mailbox);
 	route->started_us = wall_read_us();
 	loop_timer_init(&route->lease, env->loop, on_restart_lease_end, route);
-	return err_pass(admin_route_add(
-		env->admin, "/restart", ADMIN_GET | ADMIN_POST, on_restart_route, route,
-		"the state of a staged restart; POST ?step=drain|renew|cancel|stop&id="));
+	admin_route_add(env->admin, "/restart", ADMIN_GET | ADMIN_POST, on_restart_route, route,
+			"the state of a staged restart; POST ?step=drain|renew|cancel|stop&id=");
+	return 0;
 }
 
 static void restart_route_close(void *state)

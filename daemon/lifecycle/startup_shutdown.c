@@ -259,7 +259,7 @@ static int start_serving(struct daemon *daemon)
 	MUST(daemon->phase == DAEMON_STARTING);
 	int r = daemon->ops->start(daemon->arg);
 	if (r == 0)
-		r = liveness_start(daemon);
+		liveness_start(daemon);
 	if (r == 0 && offer_path)
 		r = sock_offer_open(daemon->socks, daemon->start.loop, offer_path,
 				    on_upgrade_complete, daemon, &daemon->offer);
@@ -426,10 +426,12 @@ static int open_admin_port(struct daemon *daemon)
 		r = dashboard_new(&dashboard, &daemon->dashboard);
 	if (r == 0)
 		r = daemon->ops->add_routes(daemon->arg);
-	if (r == 0)
-		r = reload_add_routes(daemon->reload, daemon->admin);
+	if (r < 0)
+		return err_pass(r);
+	reload_add_routes(daemon->reload, daemon->admin);
 	daemon->keyring = (struct keyring_routes){ .cluster = rpc.cluster, .view = rpc.view };
-	return err_pass(r < 0 ? r : keyring_add_routes(daemon->admin, &daemon->keyring));
+	keyring_add_routes(daemon->admin, &daemon->keyring);
+	return 0;
 }
 
 static void on_passing_snapshot(struct snapshot *snapshot, void *arg)

@@ -210,11 +210,9 @@ static int own_problems_open(const struct feature_env *env, void **ret_state)
 	own->source = (struct problem_source){ .fn = own_problems_report, .arg = own };
 	problem_source_add(&own->source);
 	loop_timer_set(&own->timer, mono_add_ms(loop_now(env->loop), PERIOD_MS));
-	int r = admin_route_add(env->admin, OWN_PROBLEMS_PATH, ADMIN_GET, on_own_problems_route,
-				own, "");
-	if (r == 0)
-		admin_route_share(env->admin, OWN_PROBLEMS_PATH, 0);
-	return err_pass(r);
+	admin_route_add(env->admin, OWN_PROBLEMS_PATH, ADMIN_GET, on_own_problems_route, own, "");
+	admin_route_share(env->admin, OWN_PROBLEMS_PATH, 0);
+	return 0;
 }
 
 /* The first configuration record then has a digest. */

@@ -129,10 +129,8 @@ int problem_gauges_new(struct rpc *rpc, problem_gauges_list_fn list, void *arg,
 		(struct problem_gauges){ rpc, list, arg,
 					 .source = { .fn = problem_gauges_write, .arg = gauges } };
 	if (conf->role == ROLE_GTM) {
-		int r = admin_route_add(conf->admin, COUNTS_PATH, ADMIN_GET,
-					on_problem_counts_route, gauges, "");
-		if (r < 0)
-			return err_pass(r);
+		admin_route_add(conf->admin, COUNTS_PATH, ADMIN_GET, on_problem_counts_route,
+				gauges, "");
 		admin_route_share(conf->admin, COUNTS_PATH, 0);
 	}
 	metric_source_add(&gauges->source);

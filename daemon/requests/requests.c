@@ -66,14 +66,10 @@ static int requests_open(const struct feature_env *env, void **ret_state)
 	if (!requests)
 		return err_new(-ENOMEM);
 	requests->gatherer = (struct gatherer){ .env = env, .arg = requests };
-	int r = admin_route_add(
-		env->admin, "/top", ADMIN_GET, top_route_serve, requests,
-		"?by=path|client|host|status|origin: the busiest of recent requests");
-	if (r == 0)
-		r = admin_route_add(env->admin, "/tail", ADMIN_GET, tail_route_serve, requests,
-				    "[?id=ID][&dns=1]: recent requests, or DNS queries");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(env->admin, "/top", ADMIN_GET, top_route_serve, requests,
+			"?by=path|client|host|status|origin: the busiest of recent requests");
+	admin_route_add(env->admin, "/tail", ADMIN_GET, tail_route_serve, requests,
+			"[?id=ID][&dns=1]: recent requests, or DNS queries");
 	admin_route_share(env->admin, "/top", ROLE_GTM);
 	admin_route_share(env->admin, "/tail", ROLE_GTM);
 	return 0;

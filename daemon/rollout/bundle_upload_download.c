@@ -287,13 +287,8 @@ int bundle_route_new(const struct feature_env *env, struct thread_pool *pool, bu
 		buf_init(&upload->bytes, BUNDLE_MAX_BYTES);
 		loop_timer_init(&upload->idle_timer, env->loop, on_upload_timer, upload);
 	}
-	int r = admin_route_add(env->admin, "/rollout/bundle", ADMIN_GET | ADMIN_POST,
-				serve_bundle_route, route,
-				"download or upload a chunk of a bundle: hash, size, offset");
-	if (r < 0) {
-		bundle_route_free(route);
-		return err_pass(r);
-	}
+	admin_route_add(env->admin, "/rollout/bundle", ADMIN_GET | ADMIN_POST, serve_bundle_route,
+			route, "download or upload a chunk of a bundle: hash, size, offset");
 	admin_route_share(env->admin, "/rollout/bundle", 0);
 	*ret_route = route;
 	return 0;

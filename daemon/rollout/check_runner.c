@@ -233,11 +233,10 @@ int check_runner_new(struct rollout *rollout)
 	runner->rollout = rollout;
 	runner->driver = env->hooks->check_driver;
 	loop_timer_init(&runner->timer, env->loop, on_check_runner_timer, runner);
-	int r = admin_route_add(env->admin, "/rollout/run-checks", ADMIN_POST, serve_check_round,
-				runner, "starts or polls the checks of rollout.yaml ?id=&round=");
-	if (r == 0)
-		admin_route_share(env->admin, "/rollout/run-checks", ROLE_EDGE | ROLE_GTM);
-	return err_pass(r);
+	admin_route_add(env->admin, "/rollout/run-checks", ADMIN_POST, serve_check_round, runner,
+			"starts or polls the checks of rollout.yaml ?id=&round=");
+	admin_route_share(env->admin, "/rollout/run-checks", ROLE_EDGE | ROLE_GTM);
+	return 0;
 }
 
 void check_runner_free(struct check_runner *runner)

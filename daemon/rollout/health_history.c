@@ -276,13 +276,8 @@ int health_history_new(const struct feature_env *env, struct health_history **re
 
 	if (!history)
 		return err_new(-ENOMEM);
-	int r = admin_route_add(env->admin, "/rollout/health", ADMIN_GET, on_rollout_health_route,
-				history,
-				"the counters and health states by which a rollout is judged");
-	if (r < 0) {
-		health_history_free(history);
-		return err_pass(r);
-	}
+	admin_route_add(env->admin, "/rollout/health", ADMIN_GET, on_rollout_health_route, history,
+			"the counters and health states by which a rollout is judged");
 	admin_route_share(env->admin, "/rollout/health", 0);
 	history->env = env;
 	loop_timer_init(&history->timer, env->loop, on_health_history_timer, history);

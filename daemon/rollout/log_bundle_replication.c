@@ -371,13 +371,12 @@ int replication_new(const struct replication_setup *setup, struct replication **
 	if (r == 0)
 		r = bundle_route_new(env, replication->pool, on_uploaded_bundle, replication,
 				     &replication->route);
-	if (r == 0)
-		r = admin_route_add(env->admin, "/rollout/log", ADMIN_GET, serve_rollout_log,
-				    replication, "the signed rollout log, for other members");
 	if (r < 0) {
 		replication_free(replication);
 		return err_pass(r);
 	}
+	admin_route_add(env->admin, "/rollout/log", ADMIN_GET, serve_rollout_log, replication,
+			"the signed rollout log, for other members");
 	admin_route_share(env->admin, "/rollout/log", 0);
 	*ret_replication = replication;
 	return 0;

@@ -322,8 +322,10 @@ static void rollout_close(void *arg)
 
 static int rollout_open(const struct feature_env *env, void **ret_state)
 {
-	if (!conf_is_managed(env->conf))
-		return err_pass(rollout_add_unmanaged_route(env));
+	if (!conf_is_managed(env->conf)) {
+		rollout_add_unmanaged_route(env);
+		return 0;
+	}
 	struct rollout *rollout = *ret_state = calloc(1, sizeof(*rollout));
 	if (!rollout)
 		return err_new(-ENOMEM);
@@ -357,7 +359,9 @@ static int rollout_open(const struct feature_env *env, void **ret_state)
 		r = check_runner_new(rollout);
 	if (r == 0)
 		r = secret_routes_add(rollout);
-	return err_pass(r < 0 ? r : rollout_add_routes(rollout));
+	if (r == 0)
+		rollout_add_routes(rollout);
+	return err_pass(r);
 }
 
 extern const struct feature rollout_feature;

@@ -146,9 +146,9 @@ bool handover_revoke(struct rollout *rollout);
 void handover_resume(struct rollout *rollout); /* call it once, after loading the saved log */
 
 /* rollout_routes.c */
-int rollout_add_routes(struct rollout *rollout);
+void rollout_add_routes(struct rollout *rollout);
 /* On a member that is managed by plain files, the route only names a coordinator. */
-int rollout_add_unmanaged_route(const struct feature_env *env);
+void rollout_add_unmanaged_route(const struct feature_env *env);
 
 /* catch_up.c */
 void update_catching_up(struct rollout *rollout, const struct view *view);

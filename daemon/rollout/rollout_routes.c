@@ -449,24 +449,17 @@ static void serve_rollout_check(struct admin_request *request, void *arg)
 	admin_reply_json(request, json);
 }
 
-int rollout_add_routes(struct rollout *rollout)
+void rollout_add_routes(struct rollout *rollout)
 {
 	struct admin *admin = rollout->env->admin;
-	int r = admin_route_add(admin, "/rollout", ADMIN_GET | ADMIN_POST, serve_rollout, rollout,
-				state_help);
-
-	if (r == 0)
-		r = admin_route_add(admin, "/rollout/abort", ADMIN_POST, serve_rollout_abort,
-				    rollout, "rolls back the running rollout ?id=");
-	if (r == 0)
-		r = admin_route_add(admin, "/rollout/check", ADMIN_GET, serve_rollout_check,
-				    rollout,
-				    "this member's errors and changes for the latest revision");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(admin, "/rollout", ADMIN_GET | ADMIN_POST, serve_rollout, rollout,
+			state_help);
+	admin_route_add(admin, "/rollout/abort", ADMIN_POST, serve_rollout_abort, rollout,
+			"rolls back the running rollout ?id=");
+	admin_route_add(admin, "/rollout/check", ADMIN_GET, serve_rollout_check, rollout,
+			"this member's errors and changes for the latest revision");
 	admin_route_share(admin, "/rollout", 0);
 	admin_route_share(admin, "/rollout/check", 0);
-	return 0;
 }
 
 static void serve_unmanaged_rollout(struct admin_request *request, void *arg)
@@ -483,16 +476,13 @@ static void serve_unmanaged_rollout(struct admin_request *request, void *arg)
 		admin_reply_json(request, rollout_view_json(env));
 }
 
-int rollout_add_unmanaged_route(const struct feature_env *env)
+void rollout_add_unmanaged_route(const struct feature_env *env)
 {
 	const union {
 		const void *readonly;
 		void *writable; /* the handler does not write to it */
 	} arg = { env };
-	int r = admin_route_add(env->admin, "/rollout", ADMIN_GET | ADMIN_POST,
-				serve_unmanaged_rollout, arg.writable, state_help);
-
-	if (r == 0)
-		admin_route_share(env->admin, "/rollout", 0);
-	return err_pass(r);
+	admin_route_add(env->admin, "/rollout", ADMIN_GET | ADMIN_POST, serve_unmanaged_rollout,
+			arg.writable, state_help);
+	admin_route_share(env->admin, "/rollout", 0);
 }

@@ -181,17 +181,13 @@ int secret_routes_add(struct rollout *rollout)
 	struct admin *admin = rollout->env->admin;
 	int r = x25519_generate(rollout->inbox_private_key, rollout->inbox_public_key);
 
-	if (r == 0)
-		r = admin_route_add(admin, "/secrets", ADMIN_GET, serve_secret_list, rollout,
-				    "the secrets of the current revision, without their values");
-	if (r == 0)
-		r = admin_route_add(admin, "/secrets/inbox", ADMIN_GET | ADMIN_PUT,
-				    serve_secret_inbox, rollout, "");
-	if (r == 0)
-		r = admin_route_add(admin, SECRET_VALUE_ROUTE, ADMIN_POST, serve_secret_value,
-				    rollout, "");
 	if (r < 0)
 		return err_pass(r);
+	admin_route_add(admin, "/secrets", ADMIN_GET, serve_secret_list, rollout,
+			"the secrets of the current revision, without their values");
+	admin_route_add(admin, "/secrets/inbox", ADMIN_GET | ADMIN_PUT, serve_secret_inbox, rollout,
+			"");
+	admin_route_add(admin, SECRET_VALUE_ROUTE, ADMIN_POST, serve_secret_value, rollout, "");
 	admin_route_share(admin, "/secrets", 0);
 	admin_route_share(admin, SECRET_VALUE_ROUTE, ROLE_EDGE | ROLE_GTM);
 	return 0;

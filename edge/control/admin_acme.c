@@ -83,20 +83,13 @@ static void on_acme_bundle_route(struct admin_request *request, void *arg)
 		acme_manager_send_bundle(control->acme, request);
 }
 
-int edge_acme_add_routes(struct edge_control *control)
+void edge_acme_add_routes(struct edge_control *control)
 {
-	int r = admin_route_add(
-		control->daemon.admin, "/certificates", ADMIN_GET | ADMIN_POST,
-		on_certificates_route, control,
-		"certificates and their expiry dates; POST ?name= starts an ACME order");
-
-	if (r == 0)
-		r = admin_route_add(control->daemon.admin, ACME_BUNDLE_ROUTE, ADMIN_POST,
-				    on_acme_bundle_route, control,
-				    "certificate transfer between edges");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(control->daemon.admin, "/certificates", ADMIN_GET | ADMIN_POST,
+			on_certificates_route, control,
+			"certificates and their expiry dates; POST ?name= starts an ACME order");
+	admin_route_add(control->daemon.admin, ACME_BUNDLE_ROUTE, ADMIN_POST, on_acme_bundle_route,
+			control, "certificate transfer between edges");
 	admin_route_share(control->daemon.admin, "/certificates", ROLE_GTM);
 	admin_route_share(control->daemon.admin, ACME_BUNDLE_ROUTE, ROLE_EDGE);
-	return 0;
 }

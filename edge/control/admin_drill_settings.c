@@ -88,13 +88,10 @@ static void on_edge_drill_settings_route(struct admin_request *request, void *ar
 	admin_reply_json(request, root);
 }
 
-int edge_drill_add_route(struct edge_control *control)
+void edge_drill_add_route(struct edge_control *control)
 {
-	int r = admin_route_add(control->daemon.admin, "/drill/settings", ADMIN_GET,
-				on_edge_drill_settings_route, control,
-				"?service=: the public port and health check timings, for drills");
-
-	if (r == 0)
-		admin_route_share(control->daemon.admin, "/drill/settings", ROLE_GTM);
-	return err_pass(r);
+	admin_route_add(control->daemon.admin, "/drill/settings", ADMIN_GET,
+			on_edge_drill_settings_route, control,
+			"?service=: the public port and health check timings, for drills");
+	admin_route_share(control->daemon.admin, "/drill/settings", ROLE_GTM);
 }

@@ -312,14 +312,11 @@ static void on_edge_pools_route(struct admin_request *request, void *arg)
 	conf_free(conf);
 }
 
-int edge_pools_add_routes(struct admin *admin, struct edge_control *control)
+void edge_pools_add_routes(struct admin *admin, struct edge_control *control)
 {
-	int r = admin_route_add(
-		admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
-		on_edge_pools_route, control,
-		"lists pools and origins; with ?pool=&server=, POST adds an origin, "
-		"DELETE removes it, and PUT sets its weight, max_connections, backup "
-		"or zone (reset=1 undoes manual changes)");
-
-	return err_pass(r);
+	admin_route_add(admin, "/pools", ADMIN_GET | ADMIN_POST | ADMIN_PUT | ADMIN_DELETE,
+			on_edge_pools_route, control,
+			"lists pools and origins; with ?pool=&server=, POST adds an origin, "
+			"DELETE removes it, and PUT sets its weight, max_connections, backup "
+			"or zone (reset=1 undoes manual changes)");
 }

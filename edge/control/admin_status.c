@@ -96,18 +96,13 @@ static void on_edge_status_route(struct admin_request *request, void *arg)
 	admin_reply_json(request, TAKE(root));
 }
 
-int edge_admin_add_routes(struct admin *admin, struct edge_control *control)
+void edge_admin_add_routes(struct admin *admin, struct edge_control *control)
 {
-	int r = admin_route_add(admin, "/status", ADMIN_GET, on_edge_status_route, control,
-				"this edge, its origins and the cluster, as JSON");
+	admin_route_add(admin, "/status", ADMIN_GET, on_edge_status_route, control,
+			"this edge, its origins and the cluster, as JSON");
 
-	if (r == 0)
-		r = edge_pools_add_routes(admin, control);
-	if (r == 0)
-		r = admin_purge_add_route(&control->admin_purge);
-	if (r < 0)
-		return err_pass(r);
+	edge_pools_add_routes(admin, control);
+	admin_purge_add_route(&control->admin_purge);
 	admin_route_share(admin, "/status", 0);
 	admin_route_share(admin, "/pools", 0);
-	return 0;
 }

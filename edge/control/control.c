@@ -188,11 +188,12 @@ static int edge_listen(void *arg, size_t n_workers)
 static int edge_add_routes(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	int r = edge_admin_add_routes(control->daemon.admin, control);
 
+	edge_admin_add_routes(control->daemon.admin, control);
+	int r = edge_drill_open(control);
 	if (r == 0)
-		r = edge_drill_open(control);
-	return err_pass(r < 0 ? r : edge_acme_add_routes(control));
+		edge_acme_add_routes(control);
+	return err_pass(r);
 }
 
 static int edge_prepare(void *arg)

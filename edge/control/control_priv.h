@@ -144,10 +144,10 @@ void edge_origins_changed(struct edge_control *control);
 
 /* ---- admin*.c, gauges.c ---- */
 
-/* These three register routes. Errors: -ENOMEM. */
-int edge_admin_add_routes(struct admin *admin, struct edge_control *control);
-int edge_pools_add_routes(struct admin *admin, struct edge_control *control);
-int edge_drill_add_route(struct edge_control *control);
+/* These three register routes. */
+void edge_admin_add_routes(struct admin *admin, struct edge_control *control);
+void edge_pools_add_routes(struct admin *admin, struct edge_control *control);
+void edge_drill_add_route(struct edge_control *control);
 json_t *edge_pools_json(const struct edge_control *control); /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
@@ -232,7 +232,7 @@ void edge_set_ticket_keys(const struct cluster_secrets *secrets, void *control);
 
 /* Expiry dates and ACME state. Owned by the caller. */
 json_t *edge_certificates_json(const struct edge_control *control);
-int edge_acme_add_routes(struct edge_control *control);
+void edge_acme_add_routes(struct edge_control *control);
 /* Call after joining the cluster, and stop before leaving it. Errors: -ENOMEM, -EIO. */
 int edge_acme_start(struct edge_control *control);
 void edge_acme_stop(struct edge_control *control);

@@ -431,15 +431,12 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 
 int edge_drains_start(struct edge_control *control)
 {
-	int r = admin_route_add(
+	admin_route_add(
 		control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST, on_edge_drain_route,
 		control,
 		"the drains of this edge and its origins; POST "
 		"?on=1|0|bad-content[&pool=&server=[&scope=region]][&for=&deadline=&reason=]; GET "
 		"?traffic=count|clients[&service=]");
-
-	if (r < 0)
-		return err_pass(r);
 	admin_route_share(control->daemon.admin, "/drain", ROLE_GTM);
 	edge_update_healthz(control);
 	control->drains = json_array();

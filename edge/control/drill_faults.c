@@ -171,5 +171,7 @@ int edge_drill_open(struct edge_control *control)
 					  apply_edge_fault,    control };
 	int r = fault_injector_new(&host, &control->daemon.faults);
 
-	return err_pass(r < 0 ? r : edge_drill_add_route(control));
+	if (r == 0)
+		edge_drill_add_route(control);
+	return err_pass(r);
 }

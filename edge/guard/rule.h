@@ -111,7 +111,6 @@ struct guard_rule *guard_previous_rule(const struct guard_builder *builder,
 struct guard_worker {
 	struct loop *loop;
 	struct mailbox *mailbox;
-	struct thread_pool *io_pool;  /* for jobs that may block on the disk */
 	struct thread_pool *cpu_pool; /* for CPU-bound jobs */
 	struct thread_pool *waf_pool; /* for short CPU jobs, never queued behind a password hash */
 	struct metric_block *metrics;

@@ -262,16 +262,13 @@ static void on_purge_route(struct admin_request *request, void *arg)
 				  purge_acks_json(route->env->daemon->view, number, false)));
 }
 
-int admin_purge_add_route(struct admin_purge *route)
+void admin_purge_add_route(struct admin_purge *route)
 {
 	struct admin *admin = route->env->daemon->admin;
-	int r = admin_route_add(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, route,
-				"?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
-				"responses on all edges, or marks them stale; &here=1: only this "
-				"edge; &source= and &number=: only this edge, exactly once. GET "
-				"?number=: which edges have confirmed");
-
-	if (r == 0)
-		admin_route_share(admin, "/purge", ROLE_EDGE);
-	return err_pass(r);
+	admin_route_add(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, route,
+			"?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
+			"responses on all edges, or marks them stale; &here=1: only this "
+			"edge; &source= and &number=: only this edge, exactly once. GET "
+			"?number=: which edges have confirmed");
+	admin_route_share(admin, "/purge", ROLE_EDGE);
 }

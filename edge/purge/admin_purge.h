@@ -11,4 +11,4 @@ struct admin_purge {
 	struct purge_queue *queue;
 };
 
-int admin_purge_add_route(struct admin_purge *route); /* borrows `route`. Errors: -ENOMEM. */
+void admin_purge_add_route(struct admin_purge *route); /* borrows `route` */

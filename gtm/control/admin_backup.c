@@ -173,13 +173,10 @@ static void serve_backup_data(struct admin_request *request, void *arg)
 	}
 }
 
-int admin_backup_add_routes(struct admin *admin, struct backup_routes *routes)
+void admin_backup_add_routes(struct admin *admin, struct backup_routes *routes)
 {
-	int r = admin_route_add(admin, "/backup/snapshot", ADMIN_POST, serve_backup_snapshot,
-				routes, "?file=NAME or ?zone=ZONE: takes a snapshot for a backup");
-
-	if (r == 0)
-		r = admin_route_add(admin, "/backup/data", ADMIN_POST, serve_backup_data, NULL,
-				    "?id=&offset=: a part of that snapshot, encrypted");
-	return err_pass(r);
+	admin_route_add(admin, "/backup/snapshot", ADMIN_POST, serve_backup_snapshot, routes,
+			"?file=NAME or ?zone=ZONE: takes a snapshot for a backup");
+	admin_route_add(admin, "/backup/data", ADMIN_POST, serve_backup_data, NULL,
+			"?id=&offset=: a part of that snapshot, encrypted");
 }

@@ -13,4 +13,4 @@ struct backup_routes {
 	struct replica_set *replicas;
 };
 
-int admin_backup_add_routes(struct admin *admin, struct backup_routes *routes);
+void admin_backup_add_routes(struct admin *admin, struct backup_routes *routes);

@@ -185,15 +185,13 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
 }
 
-int gtm_dnssec_add_routes(struct admin *admin, struct dnssec_routes *routes)
+void gtm_dnssec_add_routes(struct admin *admin, struct dnssec_routes *routes)
 {
-	int r = admin_route_add(admin, "/dnssec", ADMIN_GET, on_dnssec_route, routes,
-				"the signed zones, with their keys and DS records");
-
-	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, routes,
-				    "?zone=NAME&key=TAG[&handover=1]: confirms that the parent "
-				    "zone publishes the DS "
-				    "record of that key, or that the other signer has the key");
-	return err_pass(r < 0 ? r : gtm_dnssec_add_key_routes(admin, routes));
+	admin_route_add(admin, "/dnssec", ADMIN_GET, on_dnssec_route, routes,
+			"the signed zones, with their keys and DS records");
+	admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, routes,
+			"?zone=NAME&key=TAG[&handover=1]: confirms that the parent "
+			"zone publishes the DS "
+			"record of that key, or that the other signer has the key");
+	gtm_dnssec_add_key_routes(admin, routes);
 }

@@ -15,5 +15,5 @@ struct dnssec_routes {
 };
 
 /* Errors: those of admin_route_add(). The first calls the second. */
-int gtm_dnssec_add_routes(struct admin *admin, struct dnssec_routes *routes);
-int gtm_dnssec_add_key_routes(struct admin *admin, struct dnssec_routes *routes);
+void gtm_dnssec_add_routes(struct admin *admin, struct dnssec_routes *routes);
+void gtm_dnssec_add_key_routes(struct admin *admin, struct dnssec_routes *routes);

@@ -182,17 +182,12 @@ static void on_key_import_route(struct admin_request *request, void *routes)
 		edit_zone_keys(request, routes, import_zone_keys);
 }
 
-int gtm_dnssec_add_key_routes(struct admin *admin, struct dnssec_routes *routes)
+void gtm_dnssec_add_key_routes(struct admin *admin, struct dnssec_routes *routes)
 {
-	int r = admin_route_add(admin, "/dnssec/rollover", ADMIN_POST, on_key_rollover_route,
-				routes, "?zone=NAME[&zsk=1]: starts a key rollover now");
-
-	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/import", ADMIN_POST, on_key_import_route,
-				    routes,
-				    "?zone=NAME[&replace=1]: stores existing keys of a zone");
-	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/reset", ADMIN_POST, on_key_reset_route, routes,
-				    "?zone=NAME: creates keys for a zone whose keys are lost");
-	return err_pass(r);
+	admin_route_add(admin, "/dnssec/rollover", ADMIN_POST, on_key_rollover_route, routes,
+			"?zone=NAME[&zsk=1]: starts a key rollover now");
+	admin_route_add(admin, "/dnssec/import", ADMIN_POST, on_key_import_route, routes,
+			"?zone=NAME[&replace=1]: stores existing keys of a zone");
+	admin_route_add(admin, "/dnssec/reset", ADMIN_POST, on_key_reset_route, routes,
+			"?zone=NAME: creates keys for a zone whose keys are lost");
 }

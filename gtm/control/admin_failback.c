@@ -85,14 +85,11 @@ static void on_failback_route(struct admin_request *request, void *arg)
 		fail_back(request, control, &conf->names[index]);
 }
 
-int admin_failback_add_route(struct admin *admin, struct gtm_control *control)
+void admin_failback_add_route(struct admin *admin, struct gtm_control *control)
 {
-	int r = admin_route_add(admin, "/failback", ADMIN_GET | ADMIN_POST | ADMIN_SAVES,
-				on_failback_route, control,
-				"lists the active region of each name with `failback: manual`; to "
-				"move its clients, POST ?name=[&region=]");
-
-	if (r == 0)
-		admin_route_share(admin, "/failback", ROLE_GTM);
-	return err_pass(r);
+	admin_route_add(admin, "/failback", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, on_failback_route,
+			control,
+			"lists the active region of each name with `failback: manual`; to "
+			"move its clients, POST ?name=[&region=]");
+	admin_route_share(admin, "/failback", ROLE_GTM);
 }

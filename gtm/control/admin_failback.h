@@ -8,5 +8,4 @@
 struct admin;
 struct gtm_control;
 
-/* Errors: -ENOMEM. */
-int admin_failback_add_route(struct admin *admin, struct gtm_control *control);
+void admin_failback_add_route(struct admin *admin, struct gtm_control *control);

@@ -286,12 +286,12 @@ static void on_override_route(struct admin_request *request, void *arg)
 	admin_reply_json(request, TAKE(root));
 }
 
-int gtm_override_add_route(struct admin *admin, struct gtm_control *control)
+void gtm_override_add_route(struct admin *admin, struct gtm_control *control)
 {
-	return err_pass(admin_route_add(admin, "/override", ADMIN_GET | ADMIN_POST | ADMIN_SAVES,
-					on_override_route, control,
-					"lists the operator overrides of regions; to set one, POST "
-					"?region=&kind=up|down|drain|bad-content|clear[&service=&"
-					"share=&for=&ramp=&deadline=&reason=], or "
-					"?endpoint=&kind=drain|clear[&for=&reason=]"));
+	admin_route_add(admin, "/override", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, on_override_route,
+			control,
+			"lists the operator overrides of regions; to set one, POST "
+			"?region=&kind=up|down|drain|bad-content|clear[&service=&"
+			"share=&for=&ramp=&deadline=&reason=], or "
+			"?endpoint=&kind=drain|clear[&for=&reason=]");
 }

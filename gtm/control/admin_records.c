@@ -550,35 +550,22 @@ static void on_retransfer_route(struct admin_request *request, void *arg)
 			    (*routes->config)->gtm->dns.zones[zone_index(zone)].name);
 }
 
-int gtm_records_add_routes(struct admin *admin, struct record_routes *routes)
+void gtm_records_add_routes(struct admin *admin, struct record_routes *routes)
 {
-	int r = admin_route_add(
-		admin, "/records", ADMIN_GET | ADMIN_POST | ADMIN_DELETE, on_records_route, routes,
-		"?zone=ZONE[&name=&type=&dynamic=true]: a zone's records; POST adds "
-		"and DELETE removes ?name=&type=&data=[&ttl=&replace=true]");
-
-	if (r == 0)
-		r = admin_route_add(
-			admin, "/zones", ADMIN_GET, on_zones_route, routes,
+	admin_route_add(admin, "/records", ADMIN_GET | ADMIN_POST | ADMIN_DELETE, on_records_route,
+			routes,
+			"?zone=ZONE[&name=&type=&dynamic=true]: a zone's records; POST adds "
+			"and DELETE removes ?name=&type=&data=[&ttl=&replace=true]");
+	admin_route_add(admin, "/zones", ADMIN_GET, on_zones_route, routes,
 			"the zones, their serials and the replication of dynamic updates");
-	if (r == 0)
-		r = admin_route_add(
-			admin, "/zones/check", ADMIN_GET, on_zone_check_route, routes,
+	admin_route_add(admin, "/zones/check", ADMIN_GET, on_zone_check_route, routes,
 			"?zone=ZONE[&after=]: checks the zone's delegation and name servers");
-	if (r == 0)
-		r = admin_route_add(admin, "/zones/inventory", ADMIN_GET, on_inventory_route,
-				    routes,
-				    "?zone=ZONE[&from=NAME]: the names and types for zone compare");
-	if (r == 0)
-		r = admin_route_add(admin, "/zones/promote", ADMIN_POST, on_promote_route, routes,
-				    "?zone=ZONE: makes this GTM the primary for dynamic updates");
-	if (r == 0)
-		r = admin_route_add(admin, "/zones/retransfer", ADMIN_POST, on_retransfer_route,
-				    routes,
-				    "?zone=ZONE: starts a full transfer of a secondary zone");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(admin, "/zones/inventory", ADMIN_GET, on_inventory_route, routes,
+			"?zone=ZONE[&from=NAME]: the names and types for zone compare");
+	admin_route_add(admin, "/zones/promote", ADMIN_POST, on_promote_route, routes,
+			"?zone=ZONE: makes this GTM the primary for dynamic updates");
+	admin_route_add(admin, "/zones/retransfer", ADMIN_POST, on_retransfer_route, routes,
+			"?zone=ZONE: starts a full transfer of a secondary zone");
 	admin_route_share(admin, "/zones", 0);
 	admin_route_share(admin, "/zones/retransfer", ROLE_GTM);
-	return 0;
 }

@@ -25,4 +25,4 @@ struct record_routes {
 };
 
 /* Errors: those of admin_route_add(). */
-int gtm_records_add_routes(struct admin *admin, struct record_routes *routes);
+void gtm_records_add_routes(struct admin *admin, struct record_routes *routes);

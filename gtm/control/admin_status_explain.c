@@ -171,40 +171,25 @@ static void on_gtm_pools_route(struct admin_request *request, void *arg)
 		   "this is a GTM, and only edges have pools: select an edge with --at");
 }
 
-int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
+void gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 {
-	int r = admin_route_add(admin, "/status", ADMIN_GET, on_gtm_status_route, control,
-				"this GTM, its zones, steering and the cluster, as JSON");
-
-	if (r == 0)
-		r = admin_route_add(admin, "/drain", ADMIN_GET | ADMIN_POST, on_gtm_drain_route,
-				    NULL, "");
-	if (r == 0)
-		r = admin_route_add(admin, "/pools", ADMIN_GET, on_gtm_pools_route, NULL, "");
-	if (r == 0)
-		r = admin_route_add(admin, "/explain", ADMIN_GET, on_explain_route, control,
-				    "?name=NAME&client=PREFIX&resolver=ADDRESS: the region that "
-				    "this client gets, and why");
-	if (r == 0)
-		r = admin_route_add(
-			admin, "/drill/sight", ADMIN_GET, on_drill_sight_route, control,
+	admin_route_add(admin, "/status", ADMIN_GET, on_gtm_status_route, control,
+			"this GTM, its zones, steering and the cluster, as JSON");
+	admin_route_add(admin, "/drain", ADMIN_GET | ADMIN_POST, on_gtm_drain_route, NULL, "");
+	admin_route_add(admin, "/pools", ADMIN_GET, on_gtm_pools_route, NULL, "");
+	admin_route_add(admin, "/explain", ADMIN_GET, on_explain_route, control,
+			"?name=NAME&client=PREFIX&resolver=ADDRESS: the region that "
+			"this client gets, and why");
+	admin_route_add(admin, "/drill/sight", ADMIN_GET, on_drill_sight_route, control,
 			"?name=NAME: the regions of a steered name, and the unhealthy members");
-	if (r == 0)
-		r = admin_route_add(admin, "/moves", ADMIN_GET, on_gtm_moves_route, control,
-				    "?edge=NAME&region=NAME: the services of which DNS has moved "
-				    "clients away from this edge");
-	if (r == 0)
-		r = gtm_dnssec_add_routes(admin, &control->dnssec_routes);
-	if (r == 0)
-		r = gtm_override_add_route(admin, control);
-	if (r == 0)
-		r = admin_failback_add_route(admin, control);
-	if (r == 0)
-		r = gtm_records_add_routes(admin, &control->record_routes);
-	if (r == 0)
-		r = admin_backup_add_routes(admin, &control->backup_routes);
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(admin, "/moves", ADMIN_GET, on_gtm_moves_route, control,
+			"?edge=NAME&region=NAME: the services of which DNS has moved "
+			"clients away from this edge");
+	gtm_dnssec_add_routes(admin, &control->dnssec_routes);
+	gtm_override_add_route(admin, control);
+	admin_failback_add_route(admin, control);
+	gtm_records_add_routes(admin, &control->record_routes);
+	admin_backup_add_routes(admin, &control->backup_routes);
 	admin_route_share(admin, "/status", 0);
 	admin_route_share(admin, "/explain", 0);
 	admin_route_share(admin, "/moves", 0);
@@ -212,5 +197,4 @@ int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 	admin_route_share(admin, "/dnssec", 0);
 	admin_route_share(admin, "/drain", ROLE_GTM);
 	admin_route_share(admin, "/override", ROLE_GTM);
-	return 0;
 }

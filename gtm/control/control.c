@@ -133,10 +133,9 @@ static int gtm_add_routes(void *arg)
 	};
 	const struct gtm_drill_setup drill = { &control->daemon, control->xdp, &control->config,
 					       &control->data, &control->planner };
-	int r = gtm_admin_add_routes(control->daemon.admin, control);
 
-	if (r == 0)
-		r = key_sync_new(&keys, &control->key_sync);
+	gtm_admin_add_routes(control->daemon.admin, control);
+	int r = key_sync_new(&keys, &control->key_sync);
 	if (r == 0)
 		r = gtm_drills_open(&drill, &control->drill);
 	if (r < 0)

@@ -136,8 +136,8 @@ void gtm_on_rtt_digest(const char *region, const struct member_id *from,
 /* ---- admin*.c, dashboard_overview.c, gauges.c ---- */
 
 /* These register routes. Errors: those of admin_route_add(). */
-int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control);
-int gtm_override_add_route(struct admin *admin, struct gtm_control *control);
+void gtm_admin_add_routes(struct admin *admin, struct gtm_control *control);
+void gtm_override_add_route(struct admin *admin, struct gtm_control *control);
 json_t *gtm_overview(void *control); /* owned by the caller; NULL: out of memory */
 void gtm_write_gauges(struct metric_scrape *sheet, void *control);
 

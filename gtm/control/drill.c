@@ -197,10 +197,9 @@ int gtm_drills_open(const struct gtm_drill_setup *setup, struct gtm_drill **ret_
 	(void)saved_state_open(&drills_file, drill);
 	int r = fault_injector_new(&host, &daemon->faults);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(routes); i++) {
-		r = admin_route_add(daemon->admin, routes[i].path, routes[i].methods, routes[i].fn,
-				    drill, routes[i].help);
-		if (r == 0)
-			admin_route_share(daemon->admin, routes[i].path, ROLE_GTM);
+		admin_route_add(daemon->admin, routes[i].path, routes[i].methods, routes[i].fn,
+				drill, routes[i].help);
+		admin_route_share(daemon->admin, routes[i].path, ROLE_GTM);
 	}
 	return err_pass(r);
 }

@@ -348,11 +348,10 @@ int readiness_open(const struct readiness_setup *setup, struct readiness **ret_r
 	readiness->peers = peer_problems_new(daemon->rpc, on_readiness_peers, readiness);
 	if (!readiness->peers)
 		return err_new(-ENOMEM);
-	int r = admin_route_add(daemon->admin, "/readiness", ADMIN_GET, on_readiness_route,
-				readiness, "whether each region and each GTM could be lost");
-	if (r == 0)
-		admin_route_share(daemon->admin, "/readiness", 0);
-	return err_pass(r);
+	admin_route_add(daemon->admin, "/readiness", ADMIN_GET, on_readiness_route, readiness,
+			"whether each region and each GTM could be lost");
+	admin_route_share(daemon->admin, "/readiness", 0);
+	return 0;
 }
 
 void readiness_close(struct readiness *readiness)

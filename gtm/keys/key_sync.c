@@ -443,7 +443,8 @@ int key_sync_new(const struct key_sync_setup *setup, struct key_sync **ret_sync)
 	key_store_list(key_store_state((*setup->config)->gtm), add_stored_zone, sync);
 	key_sync_watch(sync);
 	*ret_sync = sync;
-	return err_pass(key_sync_add_routes(sync));
+	key_sync_add_routes(sync);
+	return 0;
 }
 
 void key_sync_free(struct key_sync *sync)

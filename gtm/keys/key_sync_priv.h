@@ -102,7 +102,7 @@ bool key_peer_pull(struct key_peer *peer);
 struct key_report key_peer_report(const struct key_peer *peer, const struct synced_zone *zone);
 
 /* key_sync_routes.c */
-int key_sync_add_routes(struct key_sync *sync);
+void key_sync_add_routes(struct key_sync *sync);
 
 /* key_sync_problems.c */
 void key_sync_report_problems(struct problem_list *list, void *sync);

@@ -197,22 +197,14 @@ static void on_key_forget_route(struct admin_request *request, void *arg)
 	key_sync_soon(sync);
 }
 
-int key_sync_add_routes(struct key_sync *sync)
+void key_sync_add_routes(struct key_sync *sync)
 {
 	struct admin *admin = sync->setup.daemon->admin;
-	int r = admin_route_add(admin, "/dnssec/index", ADMIN_GET, on_key_index_route, sync, "");
-
-	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/pull", ADMIN_POST, on_key_pull_route, sync, "");
-	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/export", ADMIN_POST, on_key_export_route, sync,
-				    "");
-	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/forget", ADMIN_POST, on_key_forget_route, sync,
-				    "?gtm=NAME: lets key rollovers continue without a stopped GTM");
-	if (r < 0)
-		return err_pass(r);
+	admin_route_add(admin, "/dnssec/index", ADMIN_GET, on_key_index_route, sync, "");
+	admin_route_add(admin, "/dnssec/pull", ADMIN_POST, on_key_pull_route, sync, "");
+	admin_route_add(admin, "/dnssec/export", ADMIN_POST, on_key_export_route, sync, "");
+	admin_route_add(admin, "/dnssec/forget", ADMIN_POST, on_key_forget_route, sync,
+			"?gtm=NAME: lets key rollovers continue without a stopped GTM");
 	admin_route_share(admin, "/dnssec/index", ROLE_GTM);
 	admin_route_share(admin, "/dnssec/pull", ROLE_GTM);
-	return 0;
 }
