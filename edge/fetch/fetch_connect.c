@@ -22,18 +22,6 @@ const unsigned fetch_try_transitions[FETCH_TRY_N_STATES] = {
 /* clang-format on */
 #undef TO
 
-const char *fetch_try_state_name(enum fetch_try_state state)
-{
-	static const char *const names[] = {
-#define X(NAME) #NAME,
-		FETCH_TRY_STATES(X)
-#undef X
-	};
-
-	MUST((size_t)state < ARRAY_LEN(names));
-	return names[state];
-}
-
 static void try_end_connecting(struct fetch_try *try)
 {
 	try->connecting = false;

@@ -12,21 +12,13 @@
 #define FETCH_KIND     OBJ_KIND('f', 'e', 't', 'c')
 #define FETCH_TRY_KIND OBJ_KIND('f', 't', 'r', 'y')
 
-/* clang-format off */
-#define FETCH_TRY_STATES(X) \
-	X(NONE)    /* unused */ \
-	X(CONNECT) /* this fetch or another one is connecting */ \
-	X(HEAD)    /* the response head has not arrived */ \
-	X(BODY)    /* the response head has arrived */
-/* clang-format on */
-
 enum fetch_try_state {
-#define X(NAME) FETCH_TRY_##NAME,
-	FETCH_TRY_STATES(X)
-#undef X
+	FETCH_TRY_NONE,    /* unused */
+	FETCH_TRY_CONNECT, /* this fetch or another one is connecting */
+	FETCH_TRY_HEAD,    /* the response head has not arrived */
+	FETCH_TRY_BODY,    /* the response head has arrived */
 };
 enum { FETCH_TRY_N_STATES = FETCH_TRY_BODY + 1 };
-const char *fetch_try_state_name(enum fetch_try_state state);
 extern const unsigned fetch_try_transitions[FETCH_TRY_N_STATES];
 
 /* One attempt at one origin. */
