@@ -137,6 +137,15 @@ struct span cache_object_head(const struct cache_object *object)
 	return span_of(object->item.key + object->item.key_len, object->head_len);
 }
 
+int cache_object_read_head(const struct cache_object *object, struct arena *arena,
+			   struct http_head *ret_head)
+{
+	int r = http_head_init(ret_head, arena);
+
+	ret_head->status = object->status;
+	return err_pass(r < 0 ? r : packed_read(cache_object_head(object), ret_head));
+}
+
 const uint32_t *cache_object_tags(const struct cache_object *object)
 {
 	return (const uint32_t *)(const void *)object->data;

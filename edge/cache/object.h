@@ -145,6 +145,10 @@ static inline void cache_object_set_copy(struct cache_object *object, bool is_co
 }
 
 struct span cache_object_head(const struct cache_object *object); /* packed */
+/* Makes a head with the status and the headers, which point into the object. Errors: as for
+ * http_head_init() and packed_read(). */
+int cache_object_read_head(const struct cache_object *object, struct arena *arena,
+			   struct http_head *ret_head);
 const uint32_t *cache_object_tags(const struct cache_object *object);
 /* Returns the memory that a complete object uses, including the owner of a shared body. */
 uint64_t cache_object_size(const struct cache_object *object);

@@ -13,7 +13,6 @@
 #include "core/base/obj.h"
 #include "core/state/state_file.h"
 #include "edge/cache/cacheability_rules.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/cache/store_priv.h"
 
 void scope_init(struct cache_scope *scope, uint64_t fetch, uint64_t route)
@@ -104,10 +103,9 @@ static bool scope_adopt(const struct cache_rules *rules, struct cache_object *ob
 
 	arena_init(&arena, HTTP_ARENA_BYTES);
 	if (*scope->store_routes != cache_rules_store(rules)->first_routes ||
-	    is_of_other_service(object, scope->service) || http_head_init(&head, &arena) < 0 ||
-	    packed_read(cache_object_head(object), &head) < 0)
+	    is_of_other_service(object, scope->service) ||
+	    cache_object_read_head(object, &arena, &head) < 0)
 		return false;
-	head.status = object->status;
 	if (!cache_rules_may_share(rules, &head, object->generated_s, &expiry) ||
 	    ((expiry.flags | __atomic_load_n(&object->flags, __ATOMIC_RELAXED)) &
 	     REUSE_NEVER_FRESH))

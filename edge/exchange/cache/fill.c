@@ -14,7 +14,6 @@
 #include "core/base/obj.h"
 #include "core/event/loop.h"
 #include "edge/cache/body.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/cache/revalidate_headers.h"
 #include "edge/exchange/cache/fill_peer.h"
 #include "edge/exchange/cache/fill_priv.h"
@@ -380,11 +379,8 @@ static int fill_merge(struct fill *fill, const struct http_head *stored, struct 
 static int fill_revalidate(struct fill *fill, struct http_head *update)
 {
 	struct http_head stored, head = { .status = 0 };
-	int r = http_head_init(&stored, &fill->arena);
+	int r = cache_object_read_head(fill->stored, &fill->arena, &stored);
 
-	if (r == 0)
-		r = packed_read(cache_object_head(fill->stored), &stored);
-	stored.status = fill->stored->status;
 	if (r == 0 && fill->slice.bytes && revalidate_part_differs(update, &stored))
 		return fill_discard_stored(fill);
 	if (r == 0 && !cache_object_is_shareable(fill->stored) &&
@@ -617,11 +613,8 @@ void fill_fetch_again(struct fill *fill)
 static int fill_add_conditions(struct fill *fill)
 {
 	struct http_head stored;
-	int r = http_head_init(&stored, &fill->arena);
+	int r = cache_object_read_head(fill->stored, &fill->arena, &stored);
 
-	if (r == 0)
-		r = packed_read(cache_object_head(fill->stored), &stored);
-	stored.status = fill->stored->status;
 	if (r == 0)
 		r = revalidate_add_conditions(&stored, &fill->request);
 	/* The stored body may be another user's. Only an ETag shows that it is this user's too. */

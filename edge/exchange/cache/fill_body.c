@@ -5,7 +5,6 @@
  */
 #include "core/base/error.h"
 #include "core/base/slab_credit.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/fill_priv.h"
 
 /* A body that does not stay in memory goes through a spool. If it is stored, it arrives as fast as
@@ -317,8 +316,8 @@ void fill_body_on_trailers(void *arg, const struct http_head *trailers)
 	struct http_head head, shared;
 
 	/* Without memory the trailers are discarded, which RFC 9110 6.5.1 allows. */
-	if (!fill->filling || http_head_init(&head, &fill->arena) < 0 ||
-	    packed_read(cache_object_head(fill->writer.object), &head) < 0 ||
+	if (!fill->filling ||
+	    cache_object_read_head(fill->writer.object, &fill->arena, &head) < 0 ||
 	    http_head_copy(trailers, &fill->arena, &shared) < 0)
 		return;
 	cache_rules_strip_trailers(fill->rules, &head, &shared);

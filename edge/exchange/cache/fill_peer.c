@@ -7,7 +7,6 @@
 
 #include "core/base/hash.h"
 #include "edge/cache/coherence.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/cache/slices.h"
@@ -74,10 +73,8 @@ static uint64_t stored_validators(struct fill *fill)
 {
 	struct http_head head;
 
-	if (!fill->stored || http_head_init(&head, &fill->arena) < 0 ||
-	    packed_read(cache_object_head(fill->stored), &head) < 0)
+	if (!fill->stored || cache_object_read_head(fill->stored, &fill->arena, &head) < 0)
 		return 0;
-	head.status = fill->stored->status;
 	return share_header_validators(&head, fill->stored->length);
 }
 

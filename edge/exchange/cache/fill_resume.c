@@ -4,7 +4,6 @@
  * The whole response is requested again, so the origins need no range support, and the bytes that
  * clients already have can be compared. The result has two sources, and is not stored.
  */
-#include "edge/cache/packed_headers.h"
 #include "edge/cache/slice_validators.h"
 #include "edge/exchange/cache/fill_priv.h"
 
@@ -43,8 +42,8 @@ bool fill_resume_matches(struct fill *fill, const struct http_head *head)
 	struct cache_object *object = fill->writer.object;
 	struct http_head sent;
 
-	if (head->status != object->status || http_head_init(&sent, &fill->arena) < 0 ||
-	    packed_read(cache_object_head(object), &sent) < 0)
+	if (head->status != object->status ||
+	    cache_object_read_head(object, &fill->arena, &sent) < 0)
 		return false;
 	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
 		if (!has_same_header(head, &sent, span_str(names[i])))

@@ -5,7 +5,6 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/http/path_normalize.h"
@@ -94,8 +93,7 @@ static bool differs_from_stored(struct exchange *x, const struct http_head *resp
 	struct http_head head;
 
 	if (!stored || response->status != 200 || stored->status != 200 ||
-	    http_head_init(&head, x->arena) < 0 ||
-	    packed_read(cache_object_head(stored), &head) < 0)
+	    cache_object_read_head(stored, x->arena, &head) < 0)
 		return false;
 	return (response->has_length && response->body_length != stored->length) ||
 	       !span_eq(header_value_by_id(response, HTTP_NAME_ETAG),

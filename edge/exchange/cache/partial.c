@@ -6,7 +6,6 @@
 
 #include "core/base/error.h"
 #include "edge/cache/body.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/peer_serve.h"
 #include "edge/http/range.h"
 
@@ -137,10 +136,8 @@ bool partial_accepts_object(struct exchange *x, const struct cache_object *objec
 			http_head_find(x->request, HTTP_NAME_IF_UNMODIFIED_SINCE);
 	if (!may_wait && !may_fail)
 		return true;
-	if (http_head_init(&head, x->arena) < 0 ||
-	    packed_read(cache_object_head(object), &head) < 0)
+	if (cache_object_read_head(object, x->arena, &head) < 0)
 		return false;
-	head.status = object->status;
 	enum precondition result = evaluate_as_origin(x, &head);
 	if (result != PRECONDITION_PASSED)
 		return result == PRECONDITION_NOT_MODIFIED;

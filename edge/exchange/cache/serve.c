@@ -129,10 +129,8 @@ static bool intercept_cached_error(struct exchange *x, const struct cache_object
 	struct http_head head;
 
 	if (object->status < 400 || !x->config->error_pages ||
-	    http_head_init(&head, x->arena) < 0 ||
-	    packed_read(cache_object_head(object), &head) < 0)
+	    cache_object_read_head(object, x->arena, &head) < 0)
 		return false;
-	head.status = object->status;
 	return exchange_intercept(x, &head);
 }
 
@@ -286,13 +284,10 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 {
 	struct slices *slices = x->lookup->slices;
 	struct http_head *head = ARENA_NEW(x->arena, struct http_head);
-	int r = head ? http_head_init(head, x->arena) : err_new(-ENOBUFS);
+	int r = head ? cache_object_read_head(object, x->arena, head) : err_new(-ENOBUFS);
 
-	if (r == 0)
-		r = packed_read(cache_object_head(object), head);
 	if (r < 0)
 		return err_pass(r);
-	head->status = object->status;
 	head->version_major = 1;
 	head->version_minor = 1;
 	/* Read the state first: the length is final only once the body is complete. */

@@ -5,7 +5,6 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/exchange/cache/slices_priv.h"
 
 enum { MAX_TRIES = 8, MAX_SLICES_CHECKED = 4096 };
@@ -17,8 +16,8 @@ bool slices_part(uint64_t slice_bytes, uint64_t index, const struct cache_object
 	struct arena arena;
 
 	arena_init(&arena, HTTP_ARENA_BYTES);
-	bool matches = object->status == 206 && http_head_init(&head, &arena) == 0 &&
-		       packed_read(cache_object_head(object), &head) == 0 &&
+	bool matches = object->status == 206 &&
+		       cache_object_read_head(object, &arena, &head) == 0 &&
 		       cache_part_read(&head, ret_part) && ret_part->version &&
 		       cache_part_is_slice(ret_part, index, slice_bytes) &&
 		       (!object->has_length || object->length == ret_part->end - ret_part->first);
