@@ -50,31 +50,14 @@ bool service_uses_listener(const struct service_conf *service, struct span liste
 
 /* ---- building the host table ---- */
 
-/* Errors: -ENOMEM. */
-static int host_table_new(struct host_table **ret_table)
+static void host_table_fini(struct host_table *table)
 {
-	struct host_table *table = calloc(1, sizeof(*table));
-
-	if (!table)
-		return err_new(-ENOMEM);
-	arena_init(&table->arena, SIZE_MAX / 2); /* bounded by the configuration */
-	table->regexes_end = &table->regexes;
-	*ret_table = table;
-	return 0;
-}
-
-/* Accepts NULL. */
-static void host_table_free(struct host_table *table)
-{
-	if (!table)
-		return;
 	TABLE_CLEAR(table->exact);
 	TABLE_CLEAR(table->leading);
 	TABLE_CLEAR(table->trailing);
 	for (struct host_owner *owner = table->regexes; owner; owner = owner->next)
 		regex_free(owner->regex);
 	arena_fini(&table->arena);
-	free(table);
 }
 
 /* An explicit host goes before the nginx forms, which imply it. */
@@ -235,7 +218,7 @@ struct service_map {
 	size_t n_services;
 	struct service *services; /* owned */
 	struct arena arena;       /* of the HSTS headers */
-	struct host_table *hosts; /* owned */
+	struct host_table hosts;
 };
 
 static int service_init_hsts(struct service_map *map, struct service *service)
@@ -313,7 +296,7 @@ static int service_init(struct service_map *map, struct service *service,
 {
 	const struct service_conf *conf = service->conf;
 
-	int r = host_table_add(map->hosts, service);
+	int r = host_table_add(&map->hosts, service);
 	if (r == 0)
 		r = service_init_hsts(map, service);
 	if (r == 0)
@@ -333,8 +316,10 @@ int service_map_new(const struct service_conf *confs, size_t n_confs,
 	if (!map)
 		return err_new(-ENOMEM);
 	arena_init(&map->arena, SIZE_MAX / 2); /* bounded by the configuration */
+	arena_init(&map->hosts.arena, SIZE_MAX / 2);
+	map->hosts.regexes_end = &map->hosts.regexes;
 	map->services = calloc(n_confs + 1, sizeof(*map->services));
-	int r = map->services ? host_table_new(&map->hosts) : err_new(-ENOMEM);
+	int r = map->services ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < n_confs; i++) {
 		map->services[i].conf = &confs[i];
 		map->services[i].index = i;
@@ -353,7 +338,7 @@ void service_map_free(struct service_map *map)
 {
 	if (!map)
 		return;
-	host_table_free(map->hosts);
+	host_table_fini(&map->hosts);
 	for (size_t i = 0; map->services && i < map->n_services; i++) {
 		var_free(map->services[i].key_vars);
 		header_policy_free(map->services[i].security);
@@ -384,7 +369,7 @@ const struct service *service_find_host(const struct service_map *map, struct sp
 					const char **ret_entry)
 {
 	MUST(map->kind == SERVICE_MAP_KIND);
-	const struct host_owner *owner = host_table_find(map->hosts, host, listener, scratch);
+	const struct host_owner *owner = host_table_find(&map->hosts, host, listener, scratch);
 	if (!owner)
 		return NULL;
 	*ret_entry = owner->host;
@@ -394,7 +379,7 @@ const struct service *service_find_host(const struct service_map *map, struct sp
 const struct service *service_find_regex(const struct service_map *map, const char *entry,
 					 struct span listener)
 {
-	const struct host_owner *owner = host_owner_find(map->hosts->regexes, listener);
+	const struct host_owner *owner = host_owner_find(map->hosts.regexes, listener);
 
 	while (owner && strcmp(owner->host, entry) != 0)
 		owner = host_owner_find(owner->next, listener);
