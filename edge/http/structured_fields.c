@@ -12,16 +12,6 @@
 
 enum { MAX_INTEGER_DIGITS = 15, MAX_DECIMAL_DIGITS = 12, MAX_FRACTION_DIGITS = 3 };
 
-static bool sf_is_lower(uint8_t byte)
-{
-	return byte >= 'a' && byte <= 'z';
-}
-
-static bool sf_is_alpha(uint8_t byte)
-{
-	return sf_is_lower(byte | 0x20);
-}
-
 static bool sf_peek(const struct span *rest, uint8_t byte)
 {
 	return rest->len && rest->at[0] == byte;
@@ -59,9 +49,9 @@ static bool sf_parse_key(struct span *rest, struct span *ret_key)
 {
 	size_t n = 0;
 
-	if (!rest->len || !(sf_is_lower(rest->at[0]) || rest->at[0] == '*'))
+	if (!rest->len || !(islower(rest->at[0]) || rest->at[0] == '*'))
 		return false;
-	while (n < rest->len && (sf_is_lower(rest->at[n]) || isdigit(rest->at[n]) ||
+	while (n < rest->len && (islower(rest->at[n]) || isdigit(rest->at[n]) ||
 				 span_find(SPAN_LIT("_-.*"), rest->at[n]) < 4))
 		n++;
 	*ret_key = sf_consume(rest, n);
@@ -144,7 +134,7 @@ static bool sf_parse_bytes(struct span *rest, struct sf_member *member)
 		return false;
 	for (size_t i = 0; i < n; i++) {
 		uint8_t byte = after.at[i];
-		if (!sf_is_alpha(byte) && !isdigit(byte) && span_find(SPAN_LIT("+/="), byte) == 3)
+		if (!isalpha(byte) && !isdigit(byte) && span_find(SPAN_LIT("+/="), byte) == 3)
 			return false;
 	}
 	member->type = SF_BYTES;
@@ -173,7 +163,7 @@ static bool sf_parse_bare_item(struct span *rest, struct sf_member *member)
 		return sf_parse_bytes(rest, member);
 	if (first == '?')
 		return sf_parse_boolean(rest, member);
-	return (first == '*' || sf_is_alpha(first)) && sf_parse_token(rest, member);
+	return (first == '*' || isalpha(first)) && sf_parse_token(rest, member);
 }
 
 static bool parameters_skip(struct span *rest)
