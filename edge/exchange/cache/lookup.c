@@ -540,17 +540,14 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 
 /* ---- the result of the in-flight fetch ---- */
 
-/* Is it this request's variant? This response may have been the first to show the URL's Vary. */
-static bool is_own_variant(struct exchange *x, const struct cache_object *object)
+bool lookup_is_own_variant(struct exchange *x, struct cache_key *key, struct arena *arena,
+			   const struct cache_object *object)
 {
-	struct cache_lookup *lookup = x->lookup;
-
-	if (lookup->is_leader)
+	if (x->lookup->is_leader)
 		return true;
-	if (cache_select_variant(cache_rules_store(lookup->rules), &lookup->key, x->cache_req,
-				 x->arena) < 0)
+	if (cache_select_variant(cache_rules_store(x->lookup->rules), key, x->cache_req, arena) < 0)
 		return false;
-	return span_eq(lookup->key.text, cache_item_key(&object->item));
+	return span_eq(key->text, cache_item_key(&object->item));
 }
 
 bool lookup_try_stale(struct exchange *x)
@@ -600,7 +597,7 @@ static enum exchange_step lookup_on_object(struct exchange *x, struct cache_obje
 {
 	struct cache_lookup *lookup = x->lookup;
 
-	if (!is_own_variant(x, object)) {
+	if (!lookup_is_own_variant(x, &lookup->key, x->arena, object)) {
 		lookup_leave(x);
 		return STEP_AGAIN;
 	}

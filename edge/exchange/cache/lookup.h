@@ -108,6 +108,9 @@ int lookup_find(struct exchange *x, struct cache_key *key, struct arena *arena,
 /* May this request use the object of another request's fetch? Only if the cache could have served
  * it that object (RFC 9111 4). */
 bool lookup_may_reuse(const struct exchange *x, struct cache_object *object);
+/* Is it this request's variant? It may be the first to show the URL's Vary, which extends `key`. */
+bool lookup_is_own_variant(struct exchange *x, struct cache_key *key, struct arena *arena,
+			   const struct cache_object *object);
 /* Returns false if the request must go to the origin despite this object. */
 bool lookup_can_serve(struct exchange *x, struct cache_object *object);
 enum lookup_wait { LOOKUP_WAITS, LOOKUP_CHANGED };

@@ -225,9 +225,7 @@ static enum exchange_step on_unsliced_response(struct exchange *x, struct cache_
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct cache_key key = lookup->slices->url_key;
-	bool is_variant = lookup->is_leader || (cache_select_variant(slices_store(x), &key,
-								     x->cache_req, x->arena) == 0 &&
-						span_eq(key.text, cache_item_key(&object->item)));
+	bool is_variant = lookup_is_own_variant(x, &key, x->arena, object);
 	enum lookup_outcome outcome = lookup->slices->outcome;
 
 	lookup->parts = NULL;

@@ -207,16 +207,6 @@ static enum slice_result slice_wait(struct exchange *x, uint64_t filled)
 	}
 }
 
-static bool slice_is_own_variant(struct exchange *x, struct cache_key *key,
-				 const struct cache_object *object)
-{
-	if (x->lookup->is_leader)
-		return true;
-	return cache_select_variant(slices_store(x), key, x->cache_req,
-				    &x->lookup->slices->arena) == 0 &&
-	       span_eq(key->text, cache_item_key(&object->item));
-}
-
 /* The disk has another representation. Once it is loaded, the next lookup revalidates it. */
 static enum slice_result slice_wait_for_load(struct exchange *x, const struct cache_object *object)
 {
@@ -248,7 +238,7 @@ static enum slice_result slice_on_object(struct exchange *x, struct cache_object
 	}
 	if (object->status != 206)
 		return SLICE_UNSLICED;
-	if (!slice_is_own_variant(x, &lookup->key, object) ||
+	if (!lookup_is_own_variant(x, &lookup->key, &slices->arena, object) ||
 	    !slices_part(slices->bytes, slices->index, object, &part))
 		return slice_restart_lookup(x);
 	if (!slice_is_current(slices, &part) && inflight_is_from_disk(lookup->inflight))
