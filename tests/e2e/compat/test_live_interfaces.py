@@ -27,12 +27,16 @@ PAGES = {"eu-west-1": ["/status", "/pools", "/drain", "/purge?number=1", "/certi
 COMMANDS = ["status", "top --count 1", f"explain {WWW} --client {CLIENTS['eu-west']}", "override", "drain list",
             "pool list", "drill list", "config show", "config check", "config diff", "audit", "dnssec", "keyring"]
 GTM_COMMANDS = []
-PAGES["eu-west-1"] += ["/rollout", "/rollout/health", "/drill/settings", "/config?standard_names=1"]
+PAGES["eu-west-1"] += ["/rollout", "/rollout/health", "/drill/settings"]
 PAGES["gtm-1"] += ["/rollout?history=1", "/tokens", "/zones", f"/records?zone={ZONE_NAME}", "/drill/settings",
                    f"/explain?name={WWW}&resolver=193.1.0.1"]
 GTM_COMMANDS += ["rollout status", "rollout history", "token list", "zone status", f"record list {ZONE_NAME}"]
 # Below these paths, keys are data or depend on timing.
 VARIABLE = re.compile(r"\.(events\[\]\.(fields\.|times)|sources\.|warnings\[|errors\.|steering\.events\[|visits\.\w+\.regions\.)")
+# Since 0.5.0, the configuration's JSON has the current key names.
+CURRENT_KEYS = {former: key for file in RELEASED.source.glob("[cdeg]*/**/*.c")
+                for aliases in re.findall(r"CONF_ALIASES\(([^)]*)\)", file.read_text())
+                for former, key in re.findall(r'"(\w+)", "(\w+)"', aliases)}
 JSON_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
 
 
@@ -51,6 +55,10 @@ def series(text: str) -> set[tuple]:
     return {(sample.name, *item) for family in text_string_to_metric_families(text) for sample in family.samples
             for item in [("type", family.type), *((label, "" if label in ("version", "commit", "address") else value)
                                                   for label, value in sample.labels.items())]}
+
+
+def with_current_keys(path: str) -> str:
+    return re.sub(r"\w+", lambda word: CURRENT_KEYS.get(word[0], word[0]), path)
 
 
 class Site(ReleasedCluster):
@@ -152,8 +160,8 @@ class Site(ReleasedCluster):
         values["access log"] = json.loads(until((self.folder / "access.log").read_text, "a line").splitlines()[0])
         values["log"] = next(json.loads(line) for line in self.edge.log().splitlines() if '"edge.phase"' in line)
         # The drill runs once, and which of its measurements are null depends on timing.
-        return {(where, path, kind) for where, value in values.items() for path, kind in fields(value)
-                if not VARIABLE.search(path) and (where != "drill run" or kind == "present")}
+        return {(where, with_current_keys(path) if "config" in where else path, kind) for where, value in values.items()
+                for path, kind in fields(value) if not VARIABLE.search(path) and (where != "drill run" or kind == "present")}
 
     def metrics(self) -> set[tuple]:
         return {(member.name, *item) for member in (self.edge, self.gtm) for item in series(admin(member, "/metrics")[1])}
@@ -202,7 +210,8 @@ def test_every_metric_keeps_its_type_and_labels(sites):
 
 def test_every_json_field_keeps_its_place_and_type(sites):
     released, current = sites
-    expected = released.json_fields()
+    # That undocumented field was false only for members of 0.2.0.
+    expected = {item for item in released.json_fields() if item[1] != ".members[].runs_checks"}
     assert len(expected) >= 2000
     assert_all_appear(expected, current.json_fields)
 

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A GTM steers around a stalled edge of the other version. Release 0.4.0 then also publishes that it is draining."""
-import time
-
 from cluster import CLIENTS
+from program import now_s
 from stall import stalled
 from versions import ReleasedCluster, each_direction
 from wait import until
@@ -17,10 +16,10 @@ def test_a_stalled_edge_is_stale_and_not_drained(tmp_path, one, other):
         cluster.start().settle()
         with stalled(edge):
             until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "us-east", "eu-west leaves DNS", 90, 0.3)
-            for _ in range(10):  # the edge needs a heartbeat to see that it has left DNS
-                seen = cluster.members_seen_by(gtm)[edge.name]
-                assert seen["stale"] and not seen["draining"]
-                time.sleep(0.3)
+            end = now_s() + 3  # the edge needs a heartbeat to see that it has left DNS
+            states = []
+            until(lambda: states.append(cluster.members_seen_by(gtm)[edge.name]) or now_s() > end, "3 s have passed", pause_s=0.3)
+            assert all(seen["stale"] and not seen["draining"] for seen in states)
         until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "eu-west", "eu-west is back", 90, 0.3)
     finally:
         cluster.stop()
