@@ -126,8 +126,6 @@ static inline bool is_edge_in_region(const struct certificate *certificate, cons
 }
 
 /* groups.c. A group that is not joined has no members, and a step in it does nothing. */
-const struct member *const *group_members(const struct groups *groups, enum group_level level,
-					  size_t *ret_n);
 const struct member *group_find(const struct groups *groups, enum group_level level,
 				const struct member_id *id);
 size_t group_n_live(const struct groups *groups, enum group_level level);

@@ -75,7 +75,7 @@ static void set_death(struct member *member, const struct swim_claim *death)
 }
 
 /* Declares the member dead on this member's own evidence. */
-static void declare_dead(struct swim *swim, struct member *member, bool at_once)
+void claims_declare_dead(struct swim *swim, struct member *member)
 {
 	struct swim_claim claim = {
 		.kind = SWIM_DEAD,
@@ -92,13 +92,7 @@ static void declare_dead(struct swim *swim, struct member *member, bool at_once)
 	set_death(member, &claim);
 	member_list_set_state(swim, member, MEMBER_DEAD, swim->now);
 	broadcast_state_change(swim, member);
-	if (at_once)
-		gossip_urgent(swim, member);
-}
-
-void claims_declare_dead(struct swim *swim, struct member *member)
-{
-	declare_dead(swim, member, true);
+	gossip_urgent(swim, member);
 }
 
 uint32_t swim_suspicion_min_ms(const struct swim_conf *conf, uint32_t srtt_us, double loss_ratio)
@@ -144,7 +138,7 @@ static void on_new_accusation(struct swim *swim, struct member *member)
 	member_list_set_state(swim, member, MEMBER_SUSPECT, swim->now);
 	set_suspect_until(swim, member);
 	if (count_refusals(member) >= n_observers)
-		declare_dead(swim, member, true);
+		claims_declare_dead(swim, member);
 	else
 		broadcast_state_change(swim, member);
 }
@@ -355,7 +349,7 @@ static void on_suspicion_timeout(struct swim *swim, struct member *member)
 	if (accusation_by(member, &swim->me->id) &&
 	    !mono_before(mono_add_ms(swim->now, -(int64_t)min_ms / 2), member->unanswered_since) &&
 	    silent_ms >= min_ms) {
-		declare_dead(swim, member, true);
+		claims_declare_dead(swim, member);
 		return;
 	}
 	/* No slot is free for this member's accusation, and the others' dead claims have expired.

@@ -167,8 +167,6 @@ enum swim_counter {
 };
 /* clang-format on */
 uint64_t swim_counter(const struct swim *swim, enum swim_counter counter);
-const char *swim_counter_label(enum swim_counter counter);
-const char *swim_counter_help(enum swim_counter counter);
 /* Lifeguard's local health multiplier, which stretches timeouts. 0: healthy. */
 uint32_t swim_awareness(const struct swim *swim);
 /* When the next periodic probe is sent. Probes are less frequent after a stall or failed probes. */

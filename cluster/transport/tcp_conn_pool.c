@@ -16,23 +16,6 @@ enum {
 
 static void connect_all_watched(struct cluster_tcp *tcp);
 
-const char *tcp_loss_name(enum tcp_loss loss)
-{
-	switch (loss) {
-	case TCP_REFUSED:
-		return "refused";
-	case TCP_RESET:
-		return "reset";
-	case TCP_CLOSED:
-		return "closed";
-	case TCP_TIMED_OUT:
-		return "timed_out";
-	case TCP_REJECTED:
-		return "rejected";
-	}
-	UNREACHABLE();
-}
-
 static void reap_tcp_conns(void *arg)
 {
 	struct cluster_tcp *tcp = OBJ_CAST(struct cluster_tcp, arg, TCP_KIND);

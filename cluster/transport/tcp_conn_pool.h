@@ -27,7 +27,6 @@ enum tcp_loss {
 	TCP_TIMED_OUT = 4, /* or unreachable */
 	TCP_REJECTED = 5,  /* one side rejected the other's handshake or data */
 };
-const char *tcp_loss_name(enum tcp_loss loss);
 
 /* The callbacks, as in struct udp_sessions_ops. None may free the transport. */
 struct tcp_ops {

@@ -390,8 +390,6 @@ static void garbage_ends_the_line(void **state)
 		TURN_UNTIL(w, w->a.n_rejected[REJECT_MALFORMED] == i + 1);
 		close(fd);
 	}
-	for (int i = TCP_REFUSED; i <= TCP_REJECTED; i++)
-		assert_non_null(tcp_loss_name((enum tcp_loss)i));
 	world_drop(w);
 }
 
