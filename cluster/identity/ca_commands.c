@@ -87,9 +87,7 @@ static int read_key_file(const char *dir, const char *name, uint8_t ret_seed[CRY
 	if (r == 0 &&
 	    !hex_read(span_first(text, 2UL * CRYPTO_KEY_BYTES), ret_seed, CRYPTO_KEY_BYTES))
 		r = err_new(-EINVAL);
-	if (buf.len > 0)
-		crypto_wipe(buf.at, buf.len);
-	buf_fini(&buf);
+	secret_buf_fini(&buf);
 	return r < 0 ? ca_file_error(reterr, dir, name, err_pass(r)) : 0;
 }
 
@@ -112,9 +110,7 @@ static int create_keyring_file(const char *dir, const uint8_t seed[CRYPTO_KEY_BY
 	keyring_print(&keyring, &text);
 	r = text.failed ? err_new(-ENOMEM)
 			: write_ca_file(dir, CA_KEYRING_FILE, buf_span(&text), 0600, reterr);
-	if (text.len > 0)
-		crypto_wipe(text.at, text.len);
-	buf_fini(&text);
+	secret_buf_fini(&text);
 	crypto_wipe(&keyring, sizeof(keyring));
 	return r < 0 ? err_pass(r) : 0;
 }
@@ -279,8 +275,7 @@ int ca_create_operator(const char *dir, const struct operator_request *request, 
 	int r = load_ca_key(dir, &ca, reterr);
 	if (r < 0)
 		return err_pass(r);
-	r = operator_key_generate_scoped(ca, request->name, request->scopes, request->not_after_s,
-					 &text);
+	r = operator_key_generate(ca, request->name, request->scopes, request->not_after_s, &text);
 	sign_key_free(ca);
 	if (r == 0) {
 		r = save_operator_key(path, buf_span(&text), ret_id, reterr);

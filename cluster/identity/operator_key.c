@@ -71,14 +71,8 @@ static int issue_operator_cert(const struct sign_key *ca, const uint8_t seed[CRY
 					  span_of(packed, len), cert));
 }
 
-int operator_key_generate(const struct sign_key *ca, const char *name, int64_t not_after_s,
-			  struct buf *text)
-{
-	return err_pass(operator_key_generate_scoped(ca, name, "", not_after_s, text));
-}
-
-int operator_key_generate_scoped(const struct sign_key *ca, const char *name, const char *scopes,
-				 int64_t not_after_s, struct buf *text)
+int operator_key_generate(const struct sign_key *ca, const char *name, const char *scopes,
+			  int64_t not_after_s, struct buf *text)
 {
 	struct key_file file;
 	struct operator_cert fields = { .not_after_s = not_after_s };
@@ -160,9 +154,7 @@ int operator_key_load(const char *path, struct operator_key *ret_key, char *rete
 			 r == -EPERM ? SMALL_FILE_NOT_PRIVATE : err_text(r));
 	if (r < 0)
 		snprintf(reterr, IDENTITY_ERROR_MAX, "%.300s: %.200s", path, cause);
-	if (text.len > 0)
-		crypto_wipe(text.at, text.len);
-	buf_fini(&text);
+	secret_buf_fini(&text);
 	return err_pass(r);
 }
 

@@ -37,12 +37,10 @@ struct operator_key {
 	size_t cert_len;
 };
 
-/* Generates a key, and appends the text of its file. Errors: -EINVAL (the name), -ENOMEM, -EIO. */
-int operator_key_generate(const struct sign_key *ca, const char *name, int64_t not_after_s,
-			  struct buf *text);
-/* The same for a key with `scopes`, which come from scopes_parse(). */
-int operator_key_generate_scoped(const struct sign_key *ca, const char *name, const char *scopes,
-				 int64_t not_after_s, struct buf *text);
+/* Generates a key, and appends the text of its file. `scopes` is "" or comes from scopes_parse().
+ * Errors: -EINVAL (the name), -ENOMEM, -EIO. */
+int operator_key_generate(const struct sign_key *ca, const char *name, const char *scopes,
+			  int64_t not_after_s, struct buf *text);
 /* Both leave *ret_key safe for operator_key_fini(). `reterr` (IDENTITY_ERROR_MAX) has the cause and
  * the remedy. Errors: -EINVAL; for a file also -ENOENT, -EPERM (others can read it), … */
 int operator_key_parse(struct span text, int64_t wall_s, struct operator_key *ret_key,

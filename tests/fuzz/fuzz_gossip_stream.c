@@ -36,7 +36,7 @@ static void on_lost(void *arg, const struct member_id *id, const struct addr *ad
 	(void)arg;
 	(void)id;
 	(void)addr;
-	MUST(tcp_loss_name(why));
+	MUST(why >= TCP_REFUSED && why <= TCP_REJECTED);
 }
 
 static void on_refused(void *arg, const struct addr *by, enum envelope_hint why)

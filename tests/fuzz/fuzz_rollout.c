@@ -24,7 +24,7 @@ static const struct operator_key *fuzz_operator(void)
 		return &key;
 	buf_init(&text, OPERATOR_FILE_MAX_BYTES);
 	MUST(sign_key_new((uint8_t[CRYPTO_KEY_BYTES]){ 1 }, &ca) == 0);
-	MUST(operator_key_generate(ca, "alice", INT32_MAX, &text) == 0);
+	MUST(operator_key_generate(ca, "alice", "", INT32_MAX, &text) == 0);
 	MUST(operator_key_parse(buf_span(&text), 0, &key, error) == 0);
 	sign_key_free(ca);
 	buf_fini(&text);

@@ -17,6 +17,6 @@ static inline void fixture_operator_text(struct buf *text)
 
 	buf_init(text, OPERATOR_FILE_MAX_BYTES);
 	assert_int_equal(sign_key_new((uint8_t[CRYPTO_KEY_BYTES]){ 1 }, &ca), 0);
-	assert_int_equal(operator_key_generate(ca, "alice", FIXTURE_KEY_EXPIRY_S, text), 0);
+	assert_int_equal(operator_key_generate(ca, "alice", "", FIXTURE_KEY_EXPIRY_S, text), 0);
 	sign_key_free(ca);
 }

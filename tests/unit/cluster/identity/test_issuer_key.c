@@ -95,7 +95,7 @@ static void issuer_signs_no_issuer_operator_or_eviction_list(void **state)
 	(void)state;
 	buf_init(&text, KEY_FILE_MAX_BYTES);
 	assert_int_equal(sign_key_new(c.issuer.file.seed, &key), 0);
-	assert_int_equal(operator_key_generate(key, "eve", ISSUER_END_S, &text), 0);
+	assert_int_equal(operator_key_generate(key, "eve", "", ISSUER_END_S, &text), 0);
 	assert_true(key_file_parse(buf_span(&text), &file));
 	assert_int_equal(operator_cert_check(c.issuer.file.ca_public,
 					     span_of(file.cert, file.cert_len), 0, &cert),

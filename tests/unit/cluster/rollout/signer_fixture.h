@@ -22,8 +22,8 @@ static inline struct signers fixture_signers(uint8_t seed)
 	assert_int_equal(sign_key_new((uint8_t[CRYPTO_KEY_BYTES]){ seed }, &signers.ca), 0);
 	assert_int_equal(sign_key_new((uint8_t[CRYPTO_KEY_BYTES]){ seed, 1 }, &signers.coordinator),
 			 0);
-	assert_int_equal(operator_key_generate(signers.ca, "alice", FIXTURE_NOW_S + 1000, &text),
-			 0);
+	assert_int_equal(
+		operator_key_generate(signers.ca, "alice", "", FIXTURE_NOW_S + 1000, &text), 0);
 	assert_int_equal(
 		operator_key_parse(buf_span(&text), FIXTURE_NOW_S, &signers.operator_key, error),
 		0);

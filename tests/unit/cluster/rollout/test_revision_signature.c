@@ -29,7 +29,7 @@ static bool sign_with_scopes(const char *scopes, struct revision *revision)
 	memset(name, 'n', sizeof(name) - 1);
 	snprintf(list, sizeof(list), "%s,purge:", scopes);
 	memset(list + strlen(list), 's', sizeof(list) - 1 - strlen(list));
-	assert_int_equal(operator_key_generate_scoped(signers.ca, name, list, INT64_MAX, &text), 0);
+	assert_int_equal(operator_key_generate(signers.ca, name, list, INT64_MAX, &text), 0);
 	assert_int_equal(operator_key_parse(buf_span(&text), 0, &scoped.operator_key, why), 0);
 	bool is_valid = sign_and_open(&scoped, revision);
 	operator_key_fini(&scoped.operator_key);
