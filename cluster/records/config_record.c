@@ -6,8 +6,7 @@
  *     bucket  index:2 hash:4 length:2 zone*
  *     zone    length:1 name flags:1 serial:4 content:4 steering:4 keys:4 n:1 tag:2*n
  *
- * If n is at least 17, the 16th and 17th section hold `problems`. Release 0.2.0 ignores them, and
- * carries them in region summaries.
+ * n is 17, and the last two sections hold `problems`.
  *
  * Hashes of different versions are not comparable, so a reader skips a record of another version.
  */

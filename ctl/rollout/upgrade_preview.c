@@ -6,6 +6,7 @@
  */
 #include "ctl/rollout/upgrade_preview.h"
 
+#include "core/base/release.h"
 #include "core/base/error.h"
 #include "core/conf/conf_secret.h"
 #include "core/conf/secret_ref.h"
@@ -115,9 +116,7 @@ static json_t *list_earlier_members(struct rollout_client *client, const struct 
 	json_t *chosen = json_array();
 
 	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
-		const char *version = string_at(member, "version");
-
-		if (version[0] && strverscmp(version, MERIDIAN_VERSION) < 0)
+		if (release_of(string_at(member, "version")) == RELEASE_PREVIOUS)
 			json_object_set(earlier, string_at(member, "name"), json_true());
 	}
 	JSON_EACH (member, json_object_get(client->state, "members")) {

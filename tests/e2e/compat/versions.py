@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The two versions under comparison, and a cluster whose members can run either."""
 import dataclasses
+import functools
 import http.client
 import json
 import os
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -21,6 +23,8 @@ EDGE, GTM, CTL = "meridian-edge", "meridian-gtm", "meridianctl"
 RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0")
 RELEASE = os.environ.get("MERIDIAN_RELEASED_VERSION")  # the programs cannot tell: 0.2.0 prints 0.1.0
 assert RELEASE in RELEASES, f"set MERIDIAN_RELEASED_VERSION to one of {RELEASES}"
+FORMER_KEYS = {"state_directory": "state_folder", "upgrade_socket": "takeover", "failback_delay": "return_after",
+               "spillover": "room", "propagation_delay": "settle", "observer_timeout": "blind"}
 COUNTRIES = {"eu-west": "IE", "us-east": "US", "ap-southeast": "SG"}
 
 
@@ -52,7 +56,16 @@ class Version:
     def assign(self, member: Program) -> Program:
         """Selects this version for the member's next start."""
         member.program = str(self.bin / pathlib.Path(member.program).name)
+        if RELEASE == "0.1.0":
+            member.write_config = functools.partial(self.write_config, member)
+            member.write_config()
         return member
+
+    def write_config(self, member: Program) -> None:
+        """Release 0.1.0 knows only the former key names."""
+        Program.write_config(member)
+        if self is RELEASED:
+            member.path.write_text(re.sub(r"\w+(?=:)", lambda key: FORMER_KEYS.get(key[0], key[0]), member.path.read_text()))
 
     def start(self, member: Program) -> Program:
         member.write_config()
