@@ -21,11 +21,10 @@ static void print_directive_tables(struct buf *out)
 	static const struct {
 		const char *title, *column;
 		enum finding_kind kind;
-		bool translated;
 	} tables[] = {
-		{ "Translated", "Meridian", FINDING_WARNING, true },
-		{ "Ignored", "Reason", FINDING_IGNORED, false },
-		{ "Not translated", "Nearest alternative", FINDING_ERROR, false },
+		{ "Translated", "Meridian", FINDING_WARNING },
+		{ "Ignored", "Reason", FINDING_IGNORED },
+		{ "Not translated", "Nearest alternative", FINDING_ERROR },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(importers); i++) {
@@ -33,7 +32,7 @@ static void print_directive_tables(struct buf *out)
 		for (size_t k = 0; k < ARRAY_LEN(tables); k++) {
 			buf_printf(out, "\n| %s | %s |\n| --- | --- |\n", tables[k].title,
 				   tables[k].column);
-			importers[i]->print_directives(out, tables[k].kind, tables[k].translated);
+			importers[i]->print_directives(out, tables[k].kind);
 		}
 	}
 }

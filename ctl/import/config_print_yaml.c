@@ -7,8 +7,8 @@
 #include <ctype.h>
 
 #include "core/base/obj.h"
+#include "core/base/plain_text.h"
 #include "ctl/import/config_tree.h"
-#include "ctl/import/word_list.h"
 
 enum { MAX_LINE_BYTES = 110, MIN_ANCHOR_BYTES = 50, INDENT = 2 };
 
@@ -124,7 +124,6 @@ static void print_flow(struct buf *out, json_t *node)
 {
 	const char *key, *separator = "";
 	json_t *value;
-	size_t i;
 
 	if (out->failed)
 		return;
@@ -143,10 +142,9 @@ static void print_flow(struct buf *out, json_t *node)
 		print_flow(out, value);
 		separator = ", ";
 	}
-	json_array_foreach(node, i, value)
-	{
-		buf_add_str(out, i ? ", " : "");
-		print_flow(out, value);
+	JSON_EACH (item, node) {
+		buf_add_str(out, item_i ? ", " : "");
+		print_flow(out, item);
 	}
 	buf_add_byte(out, sorted ? '}' : ']');
 }
@@ -175,9 +173,9 @@ static void find_repeats(struct yaml_printer *printer, json_t *node)
 {
 	const char *key;
 	json_t *value;
-	size_t i;
 
-	json_array_foreach(node, i, value) find_repeats(printer, value);
+	JSON_EACH (item, node)
+		find_repeats(printer, item);
 	json_object_foreach (node, key, value) {
 		const char *text = repeat_key(printer, key, value);
 		bool is_seen = text && json_object_get(printer->repeats, text);
@@ -194,10 +192,7 @@ static void end_yaml_line(struct yaml_printer *printer, const json_t *commented)
 	const char *source = tree_text(commented, TREE_SOURCE);
 
 	if (source[0])
-		buf_add_str(printer->out, "  # ");
-	for (; *source; source++)
-		buf_add_byte(printer->out,
-			     *source >= ' ' && *source <= '~' ? (uint8_t)*source : '?');
+		text_add_after(printer->out, "  # ", source);
 	buf_add_byte(printer->out, '\n');
 	(void)json_array_append(printer->sources, printer->source ? printer->source : json_null());
 }
@@ -207,11 +202,9 @@ static bool needs_lines(struct yaml_printer *printer, json_t *node)
 {
 	const char *key;
 	json_t *value;
-	size_t i;
 
-	json_array_foreach(node, i, value)
-	{
-		if (json_object_get(value, TREE_SOURCE))
+	JSON_EACH (item, node) {
+		if (json_object_get(item, TREE_SOURCE))
 			return true;
 	}
 	json_object_foreach (node, key, value) {
@@ -262,16 +255,6 @@ static bool print_anchor(struct yaml_printer *printer, const char *key, json_t *
 	return false;
 }
 
-static void print_indent(struct buf *out, int n)
-{
-	uint8_t *at = buf_reserve(out, (size_t)n);
-
-	if (!at)
-		return;
-	memset(at, ' ', (size_t)n);
-	buf_grew(out, (size_t)n);
-}
-
 static void print_block_list(struct yaml_printer *printer, json_t *list, int indent);
 
 /* In a list, the first key follows the dash that is already printed. */
@@ -288,7 +271,7 @@ static void print_block_mapping(struct yaml_printer *printer, json_t *object, in
 		if (!indent && (follows_list || json_is_array(value)))
 			end_yaml_line(printer, NULL);
 		follows_list = json_is_array(value);
-		print_indent(printer->out, commented ? 1 : indent);
+		buf_printf(printer->out, "%*s", commented ? 1 : indent, "");
 		print_yaml_scalar(printer->out, key);
 		buf_add_byte(printer->out, ':');
 		bool is_done = print_anchor(printer, key, value) ||
@@ -304,15 +287,12 @@ static void print_block_mapping(struct yaml_printer *printer, json_t *object, in
 
 static void print_block_list(struct yaml_printer *printer, json_t *list, int indent)
 {
-	json_t *outer = printer->source, *item;
-	size_t i;
+	json_t *outer = printer->source;
 
-	json_array_foreach(list, i, item)
-	{
+	JSON_EACH (item, list) {
 		json_t *source = json_object_get(item, TREE_SOURCE);
 		printer->source = source ? source : outer;
-		print_indent(printer->out, indent);
-		buf_add_byte(printer->out, '-');
+		buf_printf(printer->out, "%*s-", indent, "");
 		if (print_inline(printer, item, (size_t)indent + json_string_length(source)))
 			end_yaml_line(printer, item);
 		else

@@ -23,7 +23,6 @@
 #include "ctl/import/import_report.h"
 #include "ctl/import/import_source.h"
 #include "ctl/import/import_value.h"
-#include "ctl/import/word_list.h"
 #include "ctl/lib/command.h"
 
 enum { HAP_MAX_WORDS = 256 }; /* on one line */
@@ -126,7 +125,7 @@ enum hap_support hap_keyword_report(struct haproxy *hap, const struct directive 
 /* Reports an error at the current rule, after `word` unless that is NULL. Returns false. */
 bool hap_error(const struct hap_flow *flow, const char *word, const char *why);
 void hap_warn(const struct hap_flow *flow, const char *text);
-void hap_keywords_print(struct buf *out, enum finding_kind kind, bool translated);
+void hap_keywords_print(struct buf *out, enum finding_kind kind);
 
 void hap_parse(struct haproxy *hap, const char *file, struct span text);
 /* `kinds` is a list such as "backend listen". */
@@ -273,7 +272,6 @@ bool hap_sample(struct hap_flow *flow, const char *expression, struct hap_sample
 enum hap_format_use { HAP_FOR_OUTPUT, HAP_FOR_REPLACEMENT, HAP_FOR_COMPARISON };
 bool hap_format(struct hap_flow *flow, const char *format, enum hap_format_use use,
 		struct hap_sample *ret_sample);
-const char *hap_join(struct import *import, const char *a, const char *b);
 
 /* A variable with `replacement` if the text matches, and otherwise the text. */
 const char *hap_replace(struct hap_flow *flow, const char *text, const char *regex,

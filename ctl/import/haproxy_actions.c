@@ -257,9 +257,10 @@ static const char *redirect_location(struct hap_flow *flow, const char *const *a
 	if (hap_has_word(args, "append-slash"))
 		rest = hap_replace(flow, rest, "^(.*[^/])$", "$1/");
 	if (hap_is(kind, "prefix"))
-		return hap_join(import, hap_is(start, "/") ? "" : start, rest);
+		return import_value_join(import, hap_is(start, "/") ? "" : start, rest);
 	const char *host = format_text(flow, "://%[req.hdr(host)]", HAP_FOR_OUTPUT);
-	return host ? hap_join(import, hap_join(import, start, host), rest) : NULL;
+	return host ? import_value_join(import, import_value_join(import, start, host), rest)
+		    : NULL;
 }
 
 static bool act_redirect(struct hap_flow *flow, const struct hap_rule *rule)
@@ -445,7 +446,8 @@ static bool act_variable(struct hap_flow *flow, const struct hap_rule *rule)
 	if (before && value.text[0] == '$' && format != rule->args[0])
 		value.text =
 			hap_replace(flow, value.text, "^$", before + strspn(before, HAP_LOWERED));
-	store_value(flow, key, hap_join(import, value.ignores_case ? HAP_LOWERED : "", value.text));
+	store_value(flow, key,
+		    import_value_join(import, value.ignores_case ? HAP_LOWERED : "", value.text));
 	return true;
 }
 

@@ -40,29 +40,19 @@ static const char *password_hash(struct haproxy *hap, const struct hap_line *use
 	return json_string_value(json_object_get(hap->memo, key));
 }
 
-static bool comma_list_has(const char *list, const char *word)
-{
-	struct span rest = span_str(list), item;
-
-	while (list && span_cut(&rest, ',', &item)) {
-		if (span_eq(item, span_str(word)))
-			return true;
-	}
-	return false;
-}
-
 /* The test's patterns are groups. */
 static bool user_is_admitted(struct import *import, const struct hap_section *userlist,
 			     const struct hap_line *user, const struct hap_test *test)
 {
 	for (size_t i = 0; i < test->n_patterns; i++) {
-		if (comma_list_has(hap_word_after(user->at.args + 1, "groups"), test->patterns[i]))
+		if (span_list_has(span_str(hap_word_after(user->at.args + 1, "groups")),
+				  span_str(test->patterns[i])))
 			return true;
 		HAP_EACH (group, userlist, "group") {
 			if (import_step(import, 1) &&
 			    hap_is(group->at.args[0], test->patterns[i]) &&
-			    comma_list_has(hap_word_after(group->at.args + 1, "users"),
-					   user->at.args[0]))
+			    span_list_has(span_str(hap_word_after(group->at.args + 1, "users")),
+					  span_str(user->at.args[0])))
 				return true;
 		}
 	}

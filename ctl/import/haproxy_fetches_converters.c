@@ -16,24 +16,6 @@ struct sample_call {
 	size_t n_args;
 };
 
-static bool is_name_byte(char byte)
-{
-	return isalnum((unsigned char)byte) || byte == '_';
-}
-
-const char *hap_join(struct import *import, const char *a, const char *b)
-{
-	size_t end = strlen(a), start = end, n_dollars = 0;
-
-	while (start && is_name_byte(a[start - 1]))
-		start--;
-	while (n_dollars < start && a[start - 1 - n_dollars] == '$')
-		n_dollars++;
-	if (n_dollars % 2 && is_name_byte(b[0]))
-		return import_printf(import, "%.*s{%s}%s", (int)start, a, a + start, b);
-	return import_printf(import, "%s%s", a, b);
-}
-
 static const char *flow_value(const struct hap_flow *flow, const char *key, const char *initial)
 {
 	const char *text = json_string_value(json_object_get(flow->values, key));
@@ -51,8 +33,9 @@ const char *hap_target(const struct hap_flow *flow)
 	const char *path = hap_path(flow), *query = flow_value(flow, "query", NULL);
 
 	if (!query)
-		return hap_is(path, "$path") ? "$target"
-					     : hap_join(flow->hap->import, path, "$is_args$query");
+		return hap_is(path, "$path")
+			       ? "$target"
+			       : import_value_join(flow->hap->import, path, "$is_args$query");
 	return import_printf(flow->hap->import, "%s%s%s", path, query[0] ? "?" : "", query);
 }
 
@@ -62,7 +45,7 @@ static const char *variable_suffix(struct import *import, const char *name)
 	char *suffix = import_alloc(import, strlen(name) + 1);
 
 	for (size_t i = 0; suffix && name[i]; i++)
-		suffix[i] = (char)(is_name_byte(name[i]) ? tolower((unsigned char)name[i]) : '_');
+		suffix[i] = (char)(isalnum((uint8_t)name[i]) ? tolower((uint8_t)name[i]) : '_');
 	return suffix ? suffix : "";
 }
 
@@ -286,9 +269,9 @@ static bool fetch_variable(struct hap_flow *flow, const struct sample_call *call
 	else if (hap_is(variable, "$query"))
 		sample->text = flow_value(flow, "query", variable);
 	else if (hap_is(variable, "$authority$path"))
-		sample->text =
-			hap_join(flow->hap->import, flow_value(flow, "header host", "$authority"),
-				 hap_path(flow));
+		sample->text = import_value_join(flow->hap->import,
+						 flow_value(flow, "header host", "$authority"),
+						 hap_path(flow));
 	else if (hap_is(variable, "$request_id"))
 		tree_set_text(flow->hap->import->config, "forwarded.request_id", "true");
 	else if (hap_is(variable, "$server_port") && flow->is_tcp && !flow->has_proxy_protocol)
@@ -420,14 +403,14 @@ static bool convert_by_regex(struct hap_flow *flow, const struct sample_call *ca
 		return hap_error(flow, call->name,
 				 "groups and the flag g are not translated; use `replace-path` "
 				 "or `replace-header`");
-	const char *head = hap_join(import, is_anchored ? "" : "$1",
-				    import_value_literal(import, call->args[1]));
+	const char *head = import_value_join(import, is_anchored ? "" : "$1",
+					     import_value_literal(import, call->args[1]));
 	sample->text = hap_replace(
 		flow, sample->text,
 		import_printf(import, is_anchored ? "%s%s(?<rest>.*)" : "%s^(.*?)(?:%s)(?<rest>.*)",
 			      sample->ignores_case || strchr(call->args[2], 'i') ? "(?i)" : "",
 			      regex),
-		hap_join(import, head, "$rest"));
+		import_value_join(import, head, "$rest"));
 	return true;
 }
 
@@ -601,7 +584,7 @@ bool hap_format(struct hap_flow *flow, const char *format, enum hap_format_use u
 		if (!at)
 			return false;
 		ret_sample->map = ret_sample->text[0] ? NULL : part.map;
-		ret_sample->text = hap_join(import, ret_sample->text, part.text);
+		ret_sample->text = import_value_join(import, ret_sample->text, part.text);
 		ret_sample->ignores_case |= part.ignores_case && !hap_is(part.text, "$host");
 	}
 	if (ret_sample->ignores_case && use != HAP_FOR_COMPARISON)

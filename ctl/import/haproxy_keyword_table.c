@@ -271,17 +271,19 @@ const struct hap_keyword *hap_keyword_find(struct haproxy *hap, enum hap_scope s
 	return found ? &keywords[json_integer_value(json_array_get(found, 0))] : NULL;
 }
 
+static const enum finding_kind finding_kinds[] = {
+	[HAP_TRANSLATED] = FINDING_WARNING, [HAP_DIFFERS] = FINDING_WARNING,
+	[HAP_IGNORED] = FINDING_IGNORED,    [HAP_LOST] = FINDING_ERROR,
+	[HAP_UNSAFE] = FINDING_ERROR,
+};
+
 enum hap_support hap_keyword_report(struct haproxy *hap, const struct directive *at,
 				    const struct hap_keyword *keyword, const char *word)
 {
-	static const enum finding_kind kinds[] = { [HAP_DIFFERS] = FINDING_WARNING,
-						   [HAP_IGNORED] = FINDING_IGNORED,
-						   [HAP_LOST] = FINDING_ERROR,
-						   [HAP_UNSAFE] = FINDING_ERROR };
 	enum hap_support support = keyword ? keyword->support : HAP_UNSAFE;
 
 	if (support != HAP_TRANSLATED)
-		import_report(hap->import, at, kinds[support], "%.60s%s%s", word,
+		import_report(hap->import, at, finding_kinds[support], "%.60s%s%s", word,
 			      word[0] ? ": " : "",
 			      keyword ? keyword->text
 				      : "unknown here; `meridianctl import reference` lists the "
@@ -301,7 +303,7 @@ void hap_warn(const struct hap_flow *flow, const char *text)
 	import_report(flow->hap->import, flow->at, FINDING_WARNING, "%s", text);
 }
 
-void hap_keywords_print(struct buf *out, enum finding_kind kind, bool translated)
+void hap_keywords_print(struct buf *out, enum finding_kind kind)
 {
 	static const char *const places[HAP_CONVERTER + 1] = {
 		[HAP_GLOBAL] = "In `global`: ",      [HAP_PROXY] = "",
@@ -314,9 +316,7 @@ void hap_keywords_print(struct buf *out, enum finding_kind kind, bool translated
 
 	for (const struct hap_keyword *row = keywords; row < keywords + ARRAY_LEN(keywords);
 	     row++) {
-		if (translated ? row->support > HAP_DIFFERS
-			       : row->support < HAP_IGNORED ||
-					 (row->support == HAP_IGNORED) != (kind == FINDING_IGNORED))
+		if (finding_kinds[row->support] != kind)
 			continue;
 		const char *key = row->text ? "" : row->key, *quote = row->text ? "" : "`";
 		(void)snprintf(text, sizeof(text), "%s%s%s%s", places[row->scope], quote,

@@ -75,6 +75,17 @@ const char *import_absolute_path(struct import *import, const char *path)
 			     path + (strncmp(path, "./", 2) == 0 ? 2 : 0));
 }
 
+bool word_list_has(const char *list, const char *word)
+{
+	struct span rest = span_str(list), wanted = span_str(word), item;
+
+	while (list && span_cut(&rest, ' ', &item)) {
+		if (span_ieq(item, wanted))
+			return true;
+	}
+	return false;
+}
+
 void import_print_row(struct buf *out, const char *names, const char *text)
 {
 	struct span rest = span_str(names), name;

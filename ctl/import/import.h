@@ -58,8 +58,9 @@ struct importer {
 	const char *name;
 	/* Reads `text` (see import_source_read()) and fills import->config. */
 	void (*translate)(struct import *import, const char *file, struct span text);
-	/* Prints the import reference's rows with import_print_row(). */
-	void (*print_directives)(struct buf *out, enum finding_kind kind, bool translated);
+	/* Prints the import reference's rows with import_print_row(). FINDING_WARNING: translated.
+	 */
+	void (*print_directives)(struct buf *out, enum finding_kind kind);
 };
 extern const struct importer nginx_importer, haproxy_importer;
 
@@ -75,6 +76,8 @@ __attribute__((format(printf, 2, 3))) const char *import_printf(struct import *i
 								const char *fmt, ...);
 const char *import_copy(struct import *import, struct span text);
 const char *import_absolute_path(struct import *import, const char *path);
+/* Whether `word` is in a list of words that single spaces separate, in any case. */
+bool word_list_has(const char *list, const char *word);
 /* One row of the import reference. Commas separate `names` if there is one, and otherwise spaces.
  */
 void import_print_row(struct buf *out, const char *names, const char *text);

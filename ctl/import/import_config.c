@@ -7,7 +7,6 @@
 #include "ctl/import/config_tree.h"
 #include "ctl/import/import_report.h"
 #include "ctl/import/import_value.h"
-#include "ctl/import/word_list.h"
 
 enum { MAX_NAME_BYTES = 48 };
 

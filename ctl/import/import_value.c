@@ -18,6 +18,19 @@ static const char *escape_with(struct import *import, const char *text, const ch
 	return escaped ? escaped : "";
 }
 
+const char *import_value_join(struct import *import, const char *a, const char *b)
+{
+	size_t name = strlen(a), n_dollars = 0;
+
+	while (name && strchr(NAME_CHARACTERS, a[name - 1]))
+		name--;
+	while (n_dollars < name && a[name - n_dollars - 1] == '$')
+		n_dollars++;
+	if (n_dollars % 2 && strspn(b, NAME_CHARACTERS))
+		return import_printf(import, "%.*s{%s}%s", (int)name, a, a + name, b);
+	return import_printf(import, "%s%s", a, b);
+}
+
 const char *import_value_literal(struct import *import, const char *text)
 {
 	return escape_with(import, text, "$", '$');

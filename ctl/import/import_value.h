@@ -7,6 +7,12 @@
 
 #include "ctl/import/import.h"
 
+/* Of a variable's name. */
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+
+/* Concatenates texts with variables. A variable that ends `a` gets braces if `b` would extend it.
+ */
+const char *import_value_join(struct import *import, const char *a, const char *b);
 /* Doubles each `$`, so that the text is literal in a value that takes variables. */
 const char *import_value_literal(struct import *import, const char *text);
 /* A regular expression that matches the text, unanchored. */

@@ -51,14 +51,13 @@ static void translate_nginx(struct import *import, const char *file, struct span
 	TABLE_CLEAR(nginx.definitions);
 }
 
-static void print_nginx_directives(struct buf *out, enum finding_kind kind, bool translated)
+static void print_nginx_directives(struct buf *out, enum finding_kind kind)
 {
 	static const char *const sections[] = { [NGINX_TO_TLS] = "listeners[].tls.",
 						[NGINX_TO_POOL_TLS] = "pools[].",
 						[NGINX_TO_TCP] = "listeners[]." };
 	CLEANUP(buf_fini) struct buf keys;
 
-	(void)translated;
 	buf_init(&keys, IMPORT_MAX_WORD_BYTES);
 	for (const struct nginx_rule *rule = nginx_rules; rule->names; rule++) {
 		struct span rest = span_str(rule->text), key;

@@ -14,7 +14,6 @@
 #include "ctl/import/import_report.h"
 #include "ctl/import/import_source.h"
 #include "ctl/import/import_value.h"
-#include "ctl/import/word_list.h"
 
 /* ---- the directive table (nginx_directive_table.c) ---- */
 
@@ -153,6 +152,8 @@ void nginx_check_options(struct nginx *nginx, struct directive *directive, size_
 /* The value in the edge's spelling. NULL: `text` is NULL, or invalid and reported. */
 const char *nginx_convert(struct nginx *nginx, struct directive *directive, enum nginx_type type,
 			  const char *text);
+/* The same for the first argument. NULL also if `directive` is. */
+const char *nginx_argument(struct nginx *nginx, struct directive *directive, enum nginx_type type);
 /* Sets the keys of all directives of the group that apply in `scope`. */
 void nginx_apply(struct nginx *nginx, struct directive *scope, enum nginx_group group,
 		 json_t *node);

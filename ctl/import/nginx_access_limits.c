@@ -275,15 +275,14 @@ static void add_bandwidth_limit(struct nginx *nginx, struct directive *scope, js
 {
 	struct directive *rate = nginx_find(scope, "limit_rate"),
 			 *after = nginx_find(scope, "limit_rate_after");
-	const char *bytes = rate ? nginx_convert(nginx, rate, NGINX_SIZE, rate->args[0]) : NULL;
+	const char *bytes = nginx_argument(nginx, rate, NGINX_SIZE);
 
 	if (!bytes || strcmp(bytes, "0") == 0)
 		return;
 	json_t *guard = import_config_node(nginx->import, rate);
-	tree_append(
-		guard, "limits",
-		TREE_OF("name", "limit_rate", "bandwidth", bytes, "after",
-			after ? nginx_convert(nginx, after, NGINX_SIZE, after->args[0]) : NULL));
+	tree_append(guard, "limits",
+		    TREE_OF("name", "limit_rate", "bandwidth", bytes, "after",
+			    nginx_argument(nginx, after, NGINX_SIZE)));
 	add_named_guard(nginx, "bandwidth", guard, node);
 }
 

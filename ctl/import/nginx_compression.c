@@ -32,7 +32,7 @@ void nginx_compression_add(struct nginx *nginx, struct directive *scope, json_t 
 	NGINX_EACH (types, has_brotli ? nginx_find(scope, "brotli_types") : NULL)
 		add_compressed_types(nginx, types, route);
 	struct directive *min = nginx_find(scope, "gzip_min_length");
-	const char *size = min ? nginx_convert(nginx, min, NGINX_SIZE, min->args[0]) : "20B";
+	const char *size = min ? nginx_argument(nginx, min, NGINX_SIZE) : "20B";
 	tree_set_text(route, "compress.min_size", size && strcmp(size, "0") == 0 ? "1B" : size);
 	if (has_gzip)
 		nginx_apply(nginx, scope, NGINX_TO_COMPRESS, route);

@@ -49,8 +49,7 @@ static const char *mapped_expiry_control(struct nginx *nginx, const struct nginx
 				       expiry_control(nginx, entry, entry->args[0], &ms));
 	}
 	tree_set_text(map, "default", "$response_header_cache_control");
-	return import_printf(nginx->import, "$map_%s",
-			     import_config_add_named(nginx->import, "maps", "cache_control", map));
+	return nginx_add_map(nginx, "cache_control", map);
 }
 
 static void add_expiry(struct nginx *nginx, const struct nginx_request *request,

@@ -68,15 +68,13 @@ static void add_listener_certificates(struct nginx *nginx, struct directive *ser
 	struct directive *key = nginx_find(server, "ssl_certificate_key");
 
 	NGINX_EACH (certificate, nginx_find(server, "ssl_certificate")) {
-		const char *path =
-			nginx_convert(nginx, certificate, NGINX_CONF_PATH, certificate->args[0]);
+		const char *path = nginx_argument(nginx, certificate, NGINX_CONF_PATH);
 		const char *known = import_printf(nginx->import, "%s\n%s",
 						  tree_text(listener, "address"), path ? path : "");
 		if (path && key && !json_object_get(nginx->certificates, known))
-			tree_append(
-				listener, "tls.certificates",
-				TREE_OF("certificate", path, "key",
-					nginx_convert(nginx, key, NGINX_CONF_PATH, key->args[0])));
+			tree_append(listener, "tls.certificates",
+				    TREE_OF("certificate", path, "key",
+					    nginx_argument(nginx, key, NGINX_CONF_PATH)));
 		if (!key)
 			nginx_refuse(nginx, certificate,
 				     "there is no ssl_certificate_key for it; add one");
@@ -109,11 +107,10 @@ static void add_client_certificate(struct nginx *nginx, struct directive *server
 	if (nginx_is(server, "ssl_verify_depth", "0"))
 		nginx_refuse(nginx, nginx_find(server, "ssl_verify_depth"),
 			     "the edge allows at least one intermediate CA; use 1");
-	json_t *section =
-		TREE_OF("ca", nginx_convert(nginx, ca, NGINX_CONF_PATH, ca->args[0]), "verify",
-			is_required ? NULL : "optional", "crl",
-			crl ? nginx_convert(nginx, crl, NGINX_CONF_PATH, crl->args[0]) : NULL,
-			"depth", nginx_value(server, "ssl_verify_depth", "1"));
+	json_t *section = TREE_OF("ca", nginx_argument(nginx, ca, NGINX_CONF_PATH), "verify",
+				  is_required ? NULL : "optional", "crl",
+				  nginx_argument(nginx, crl, NGINX_CONF_PATH), "depth",
+				  nginx_value(server, "ssl_verify_depth", "1"));
 	const json_t *earlier = tree_get(listener, "tls.client_certificate");
 	if (earlier && !json_equal(earlier, section)) {
 		nginx_refuse(nginx, ca,
@@ -215,7 +212,7 @@ static const char *connection_limit(struct nginx *nginx, struct directive *serve
 	if (own != shared && !(own && shared && strcmp(own->args[0], shared->args[0]) == 0))
 		NGINX_WARN(nginx, own ?: shared,
 			   "the servers of a listener share one limit, that of the default server");
-	return shared ? nginx_convert(nginx, shared, type, shared->args[0]) : NULL;
+	return nginx_argument(nginx, shared, type);
 }
 
 /* For nginx, 0 means one request; for the edge, it means no limit. An age above the edge's maximum

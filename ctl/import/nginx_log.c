@@ -14,8 +14,7 @@ static void set_log_target(struct nginx *nginx, struct directive *log, json_t *n
 
 	if (!span_starts(rest, SPAN_LIT("syslog:"))) {
 		if (!word_list_has(STANDARD_STREAMS, log->args[0]))
-			tree_set_text(node, "file",
-				      nginx_convert(nginx, log, NGINX_PATH, log->args[0]));
+			tree_set_text(node, "file", nginx_argument(nginx, log, NGINX_PATH));
 		return;
 	}
 	tree_set_text(node, "syslog.facility", "local7");

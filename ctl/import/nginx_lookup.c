@@ -396,6 +396,11 @@ const char *nginx_convert(struct nginx *nginx, struct directive *directive, enum
 	return nginx_refuse(nginx, directive, "expected %s, not \"%s\"", expected[type], text);
 }
 
+const char *nginx_argument(struct nginx *nginx, struct directive *directive, enum nginx_type type)
+{
+	return nginx_convert(nginx, directive, type, directive ? directive->args[0] : NULL);
+}
+
 /* The edge has no timeout above a day, or above 10 minutes for connecting. Larger values in
  * published configurations stand for "never". */
 static const char *clamp_timeout(struct nginx *nginx, const struct directive *directive,
@@ -437,7 +442,7 @@ void nginx_raise_header_limit(struct nginx *nginx, struct directive *directive, 
 static void apply_nginx_rule(struct nginx *nginx, struct directive *directive, json_t *node)
 {
 	const struct nginx_rule *rule = nginx_of(directive)->rule;
-	const char *value = nginx_convert(nginx, directive, rule->type, directive->args[0]);
+	const char *value = nginx_argument(nginx, directive, rule->type);
 	struct span keys = span_str(rule->text), item;
 
 	while (value && span_cut(&keys, ' ', &item)) {

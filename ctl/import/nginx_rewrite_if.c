@@ -266,8 +266,7 @@ static void run_return(struct nginx *nginx, const struct nginx_request *request,
 		       struct directive *directive)
 {
 	bool is_url = directive->n_args == 1 && is_absolute_url(directive->args[0]);
-	const char *status =
-		is_url ? "302" : nginx_convert(nginx, directive, NGINX_NUMBER, directive->args[0]);
+	const char *status = is_url ? "302" : nginx_argument(nginx, directive, NGINX_NUMBER);
 	const char *text = directive->args[!is_url];
 	const char *template = nginx_template(nginx, request, directive, text);
 

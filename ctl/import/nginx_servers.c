@@ -83,7 +83,7 @@ static void add_header_size_limits(struct nginx *nginx, struct directive *server
 		nginx_raise_header_limit(nginx, first, "limits.request_header_size", first->args[0],
 					 1);
 	}
-	if (large && nginx_convert(nginx, large, NGINX_NUMBER, large->args[0]) &&
+	if (nginx_argument(nginx, large, NGINX_NUMBER) &&
 	    span_to_u64(span_str(large->args[0]), UINT32_MAX, &n)) {
 		nginx_raise_header_limit(nginx, large, "limits.request_line", large->args[1], 1);
 		nginx_raise_header_limit(nginx, large, "limits.request_header_size", large->args[1],
@@ -94,9 +94,7 @@ static void add_header_size_limits(struct nginx *nginx, struct directive *server
 static void add_server_settings(struct nginx *nginx, struct directive *server, json_t *service)
 {
 	struct directive *keep_alive = nginx_find(server, "keepalive_timeout");
-	const char *idle =
-		keep_alive ? nginx_convert(nginx, keep_alive, NGINX_TIME, keep_alive->args[0])
-			   : NULL;
+	const char *idle = nginx_argument(nginx, keep_alive, NGINX_TIME);
 	CLEANUP(json_drop) json_t *inherited = json_object();
 
 	nginx_apply(nginx, server, NGINX_TO_ROOT, nginx->import->config);

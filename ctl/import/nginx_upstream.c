@@ -103,9 +103,7 @@ static void add_upstream_block(struct nginx *nginx, struct nginx_request request
 	}
 	if (keepalive)
 		tree_set_text(pool, "max_idle_connections", keepalive->args[0]);
-	if (idle)
-		tree_set_text(pool, "idle_timeout",
-			      nginx_convert(nginx, idle, NGINX_TIME, idle->args[0]));
+	tree_set_text(pool, "idle_timeout", nginx_argument(nginx, idle, NGINX_TIME));
 }
 
 static void add_retry_condition(json_t *pool, const char *condition)
@@ -137,7 +135,7 @@ static void add_pool_retries(struct nginx *nginx, struct directive *scope, json_
 		return;
 	struct directive *next = nginx_find_for_pass(nginx, scope, "next_upstream"),
 			 *limit = nginx_find_for_pass(nginx, scope, "next_upstream_tries");
-	if (limit && nginx_convert(nginx, limit, NGINX_NUMBER, limit->args[0]))
+	if (nginx_argument(nginx, limit, NGINX_NUMBER))
 		(void)span_to_u64(span_str(limit->args[0]), UINT32_MAX, &tries);
 	tries = nginx_option(next, "off") ? 1 : MIN(tries ? tries : n_origins, n_origins);
 	if (tries == 1 || tries > 3 || tries < n_origins)

@@ -7,21 +7,11 @@
 
 #include "ctl/import/nginx.h"
 
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
-
 /* ---- templates ---- */
 
 const char *nginx_join(struct nginx *nginx, const char *a, const char *b)
 {
-	size_t name = strlen(a), n_dollars = 0;
-
-	while (name && strchr(NAME_CHARACTERS, a[name - 1]))
-		name--;
-	while (n_dollars < name && a[name - n_dollars - 1] == '$')
-		n_dollars++;
-	if (n_dollars % 2 && strspn(b, NAME_CHARACTERS))
-		return import_printf(nginx->import, "%.*s{%s}%s", (int)name, a, a + name, b);
-	return a[0] ? import_printf(nginx->import, "%s%s", a, b) : b;
+	return a[0] ? import_value_join(nginx->import, a, b) : b;
 }
 
 const char *nginx_literal_start(struct nginx *nginx, const char *template, const char **ret_rest)

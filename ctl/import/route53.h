@@ -9,7 +9,6 @@
 #include "core/base/json_fields.h"
 #include "ctl/import/config_tree.h"
 #include "ctl/import/import_report.h"
-#include "ctl/import/word_list.h"
 
 #define ROUTE53_HELPER_PREFIX "_r53-"
 #define ROUTE53_GTM_REGION    "control"
