@@ -55,7 +55,7 @@ struct config_record {
 	uint32_t group;                         /* a hash of `drift.group` */
 	uint32_t public_hash;                   /* of all sections, without their secrets */
 	uint32_t sections[CONFIG_MAX_SECTIONS]; /* 24 bits each; 0: not compared */
-	uint64_t problems; /* a 48-bit digest of its problems */
+	uint64_t problems;                      /* a 48-bit digest of its problems */
 	uint8_t flags;
 	struct span buckets;
 };

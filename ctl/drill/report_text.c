@@ -39,9 +39,7 @@ static int print_regions(struct buf *out, const json_t *regions)
 		grid_cell(table, "%s -> %s", human_at(region, "full_pct").text,
 			  human_at(region, "full_after_pct").text);
 	}
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return err_pass(grid_finish(table, out));
 }
 
 static void print_clients(struct buf *out, const json_t *clients)
@@ -221,7 +219,5 @@ int drill_print_leases(struct buf *out, const json_t *answer)
 		add_lease(table, running, "RUNNING", string_at(running, "phase"));
 	JSON_EACH (lease, history)
 		add_lease(table, lease, string_at(lease, "outcome"), string_at(lease, "reason"));
-	r = grid_print(table, out);
-	grid_free(table);
-	return err_pass(r);
+	return err_pass(grid_finish(table, out));
 }

@@ -229,7 +229,7 @@ struct fault_injector {
 	struct fault_hooks hooks;
 	const struct rpc_conf *rpc_conf;
 	struct metric_block *metrics;
-	struct remote_observer_api *clients; /* fault targets may also be observers */
+	struct remote_observer_api clients; /* fault targets may also be observers */
 	struct loop_timer tick;
 	bool is_closed;
 
@@ -483,13 +483,6 @@ static void on_drill_fault_route(struct admin_request *request, void *arg)
 				   fault_injector_to_json(inj), "last", last_fault_to_json(inj)));
 }
 
-static bool allows_drills(void *arg)
-{
-	const struct fault_injector *inj = OBJ_CAST(struct fault_injector, arg, INJECTOR_KIND);
-
-	return inj->hooks.conf(inj->hooks.arg)->allow;
-}
-
 int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **ret_inj)
 {
 	struct fault_injector *inj = OBJ_NEW(struct fault_injector, INJECTOR_KIND);
@@ -500,9 +493,6 @@ int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **
 	inj->rpc_conf = rpc_get_conf(hooks->calls);
 	loop_timer_init(&inj->tick, inj->rpc_conf->loop, on_fault_tick, inj);
 	int r = metric_block_new(metric_defs, N_METRICS, NULL, &inj->metrics);
-	if (r == 0)
-		r = remote_observer_api_new(inj->rpc_conf->loop, inj->rpc_conf->admin,
-					    allows_drills, inj, &inj->clients);
 	if (r < 0) {
 		fault_injector_free(inj);
 		return err_pass(r);
@@ -511,6 +501,7 @@ int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **
 			on_drill_fault_route, inj,
 			"the drill fault that is active on this member; POST ?do=end removes it");
 	admin_route_share(inj->rpc_conf->admin, "/drill/fault", ROLE_GTM);
+	remote_observer_api_init(&inj->clients, &inj->hooks);
 	*ret_inj = inj;
 	return 0;
 }
@@ -529,7 +520,7 @@ void fault_injector_free(struct fault_injector *inj)
 	if (!inj)
 		return;
 	fault_injector_close(inj);
-	remote_observer_api_free(inj->clients);
+	remote_observer_api_fini(&inj->clients);
 	metric_block_free(inj->metrics);
 	OBJ_FREE(inj);
 }

@@ -34,14 +34,6 @@ struct observer {
 	struct synthetic_request results[RING_SIZE];
 };
 
-struct remote_observer_api {
-	uint32_t kind;
-	struct loop *loop;
-	bool (*is_allowed)(void *arg);
-	void *arg;
-	LIST_HEAD(, observer) observers;
-};
-
 static void observer_end(void *arg)
 {
 	struct observer *observer = OBJ_CAST(struct observer, arg, OBSERVER_KIND);
@@ -74,17 +66,18 @@ static int observer_begin(struct remote_observer_api *handler, const char *name,
 
 	if (!made)
 		return err_new(-ENOMEM);
-	int r = clients_new(handler->loop, script, store_observer_result, made, &made->clients);
+	struct loop *loop = rpc_get_conf(handler->hooks->calls)->loop;
+	int r = clients_new(loop, script, store_observer_result, made, &made->clients);
 	if (r < 0)
 		return err_pass(r);
 	struct observer *observer = TAKE(made);
 	snprintf(observer->name, sizeof(observer->name), "%s", name);
 	observer->script = json_incref(json);
 	observer->n_clients = script->n_clients;
-	observer->began = loop_now(handler->loop);
+	observer->began = loop_now(loop);
 	observer->until = mono_add_ms(observer->began, for_ms);
-	loop_timer_init(&observer->lease, handler->loop, observer_end, observer);
-	observer_renew(observer, loop_now(handler->loop));
+	loop_timer_init(&observer->lease, loop, observer_end, observer);
+	observer_renew(observer, loop_now(loop));
 	LIST_INSERT_HEAD(&handler->observers, observer, link);
 	LOG_INFO("drill.clients_began", kv_str("observer", name), kv_str("url", script->url),
 		 kv_uint("clients", script->n_clients));
@@ -153,7 +146,7 @@ static void on_drill_clients_route(struct admin_request *request, void *arg)
 		if (name && strcmp(observer->name, name) == 0)
 			break;
 	}
-	if (!handler->is_allowed(handler->arg))
+	if (!handler->hooks->conf(handler->hooks->arg)->allow)
 		admin_fail(
 			request, 403,
 			"this member does not allow drills; set drills.allow to true and reload");
@@ -169,33 +162,21 @@ static void on_drill_clients_route(struct admin_request *request, void *arg)
 		serve_observer_results(observer, request, mono_read());
 }
 
-int remote_observer_api_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-			    void *arg, struct remote_observer_api **ret_handler)
+void remote_observer_api_init(struct remote_observer_api *handler, const struct fault_hooks *hooks)
 {
-	CLEANUP(free_drop)
-	struct remote_observer_api *handler = OBJ_NEW(struct remote_observer_api, HANDLER_KIND);
+	struct admin *admin = rpc_get_conf(hooks->calls)->admin;
 
-	if (!handler)
-		return err_new(-ENOMEM);
-	handler->loop = loop;
-	handler->is_allowed = is_allowed;
-	handler->arg = arg;
+	*handler = (struct remote_observer_api){ .kind = HANDLER_KIND, .hooks = hooks };
 	admin_route_add(admin, "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE,
 			on_drill_clients_route, handler,
 			"the synthetic clients that this member runs for `meridianctl drill`");
 	admin_route_share(admin, "/drill/clients", ROLE_GTM);
-	*ret_handler = TAKE(handler);
-	return 0;
 }
 
-void remote_observer_api_free(struct remote_observer_api *handler)
+void remote_observer_api_fini(struct remote_observer_api *handler)
 {
 	struct observer *observer, *next;
 
-	if (!handler)
-		return;
-	MUST(handler->kind == HANDLER_KIND);
 	LIST_FOREACH_SAFE (observer, &handler->observers, link, next)
 		observer_end(observer);
-	OBJ_FREE(handler);
 }

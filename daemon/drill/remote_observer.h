@@ -5,12 +5,14 @@
  */
 #pragma once
 
-#include "core/admin/admin.h"
+#include "daemon/drill/fault_injection.h"
 
-struct remote_observer_api;
+struct remote_observer_api {
+	uint32_t kind;
+	const struct fault_hooks *hooks;
+	LIST_HEAD(, observer) observers;
+};
 
-/* `is_allowed` is called for each request. Errors: -ENOMEM. */
-int remote_observer_api_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-			    void *arg, struct remote_observer_api **ret_handler);
-void remote_observer_api_free(
-	struct remote_observer_api *handler); /* after admin stops; accepts NULL */
+/* `hooks` is borrowed. */
+void remote_observer_api_init(struct remote_observer_api *handler, const struct fault_hooks *hooks);
+void remote_observer_api_fini(struct remote_observer_api *handler); /* after admin stops */
