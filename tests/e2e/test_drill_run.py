@@ -162,7 +162,7 @@ def test_fault_and_clients_end_without_the_operator(demo):
     assert get(demo, "gtm-2", "/drill/clients")["room"] < 50
     drill.kill()
     drill.communicate()
-    until(lambda: not any(faults(demo)) and get(demo, "gtm-2", "/drill/clients")["spillover"] == 50, "all ends", pause_s=0.5)
+    until(lambda: not any(faults(demo)) and get(demo, "gtm-2", "/drill/clients")["room"] == 50, "all ends", pause_s=0.5)
 
 
 def test_an_observer_that_may_no_longer_leaves_it_blind(demo):
