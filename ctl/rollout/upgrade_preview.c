@@ -6,8 +6,8 @@
  */
 #include "ctl/rollout/upgrade_preview.h"
 
-#include "core/base/release.h"
 #include "core/base/error.h"
+#include "core/base/release.h"
 #include "core/conf/conf_secret.h"
 #include "core/conf/secret_ref.h"
 #include "ctl/lib/spawn.h"

@@ -10,7 +10,7 @@
 #include "core/base/obj.h"
 #include "daemon/probe/vantage_points.h"
 #include "gtm/conf/probe_target_select.h"
-#include "gtm/policy/nested_health.h"
+#include "gtm/health/nested_health.h"
 
 enum {
 	PLAN_BYTES = 1024 * 1024 * 1024,

@@ -8,7 +8,7 @@
 #include "core/base/json.h"
 #include "daemon/probe/prober.h"
 #include "gtm/conf/probe_plan.h"
-#include "gtm/policy/address_removal.h"
+#include "gtm/health/address_removal.h"
 
 struct address_health;
 

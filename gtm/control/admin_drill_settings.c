@@ -11,8 +11,8 @@
 #include "cluster/conf/gossip_timing_conf.h"
 #include "cluster/model/thresholds.h"
 #include "cluster/records/address_probe_record.h"
-#include "gtm/policy/error_limit.h"
-#include "gtm/policy/recovery_forecast.h"
+#include "gtm/forecast/recovery_forecast.h"
+#include "gtm/health/error_limit.h"
 #include "gtm/steer/drill_subnets.h"
 
 enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */

@@ -14,7 +14,7 @@
 #include "daemon/dashboard/overview_json.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/admin_failback.h"
-#include "gtm/control/primary_report.h"
+#include "gtm/forecast/primary_report.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/drill_status.h"
 #include "gtm/steer/edge_mismatch_warnings.h"

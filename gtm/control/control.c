@@ -7,9 +7,9 @@
 #include "gtm/control/probe_comparison.h"
 
 #include "cluster/records/origin_drain_record.h"
-#include "gtm/control/readiness.h"
 #include "gtm/control/socket_bind.h"
 #include "gtm/control/target_prefetch.h"
+#include "gtm/forecast/readiness.h"
 
 enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000, EDGES_JOIN_MS = 5000 };
 

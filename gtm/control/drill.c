@@ -6,7 +6,7 @@
 #include "core/base/error.h"
 #include "core/state/saved_state.h"
 #include "gtm/control/xdp_lifecycle.h"
-#include "gtm/drill/plan_forecast.h"
+#include "gtm/forecast/plan_forecast.h"
 #include "gtm/steer/steer_clock.h"
 
 struct gtm_drill {

@@ -11,7 +11,7 @@
 #include "gtm/control/gtm_problems.h"
 #include "gtm/control/probe_comparison.h"
 #include "gtm/control/query_check.h"
-#include "gtm/policy/partition_fail_static.h"
+#include "gtm/health/partition_fail_static.h"
 #include "gtm/steer/table_rows.h"
 
 /* A drain is intended, so a drained region counts as up. */

@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/state/saved_state.h"
-#include "gtm/policy/probe_hold.h"
+#include "gtm/health/probe_hold.h"
 #include "gtm/steer/steer_clock.h"
 
 enum { WRITE_MS = 5 * 60 * 1000, ADMISSION_MS = 5000, HOLDS_MAX_BYTES = 16 * 1024 * 1024 };

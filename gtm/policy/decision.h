@@ -5,11 +5,11 @@
  */
 #pragma once
 
-#include "gtm/policy/error_status.h"
-#include "gtm/policy/failover_failback.h"
-#include "gtm/policy/nested_health.h"
-#include "gtm/policy/site_input_diff.h"
-#include "gtm/policy/spill_by_latency.h"
+#include "gtm/health/error_status.h"
+#include "gtm/health/failover_failback.h"
+#include "gtm/health/nested_health.h"
+#include "gtm/health/site_input_diff.h"
+#include "gtm/spillover/spill_by_latency.h"
 
 /* One service in one region. */
 struct site_status {

@@ -6,7 +6,7 @@
 #include "gtm/policy/manual_overrides.h"
 
 #include "core/base/error.h"
-#include "gtm/policy/failover_failback.h"
+#include "gtm/health/failover_failback.h"
 #include "proto/steering.pb-c.h"
 
 enum { RAMP_STEPS = 20 };

@@ -9,8 +9,8 @@
 
 #include "cluster/codec/fact_codec.h"
 #include "core/base/json.h"
+#include "gtm/health/endpoints_health.h"
 #include "gtm/policy/active_regions.h"
-#include "gtm/policy/endpoints_health.h"
 #include "gtm/proximity/rtt_ranking_exploration.h"
 
 enum { MAX_OVERRIDES = 96, OVERRIDE_REASON_MAX = 96, OVERRIDE_MAX_S = 366 * 86400 };

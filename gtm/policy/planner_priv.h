@@ -6,10 +6,10 @@
 
 #include "cluster/records/rescue_record.h"
 #include "core/base/error.h"
-#include "gtm/policy/ejection.h"
+#include "gtm/health/ejection.h"
+#include "gtm/health/site_input_diff.h"
 #include "gtm/policy/planner.h"
-#include "gtm/policy/site_input_diff.h"
-#include "gtm/policy/spillover.h"
+#include "gtm/spillover/spillover.h"
 
 /* Checkpoints of admission limits: one from before any edge fell silent, and its successor. */
 enum checkpoint { CHECKPOINT_CALM, CHECKPOINT_NEXT, N_CHECKPOINTS };

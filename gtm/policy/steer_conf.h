@@ -5,7 +5,7 @@
 #pragma once
 
 #include "core/conf/conf.h"
-#include "gtm/policy/endpoints_health.h"
+#include "gtm/health/endpoints_health.h"
 #include "gtm/proximity/proximity_map.h"
 
 enum { STEER_MAX_ANSWERS = 8, STEER_MAX_REGIONS = PROX_MAX_REGIONS };

@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "gtm/policy/partition_fail_static.h"
+#include "gtm/health/partition_fail_static.h"
 
 enum { MAX_CANDIDATES = 8192, MAX_NAMES_PER_EDGE = 8, HINT_BYTES = 192 };
 

@@ -4,7 +4,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "gtm/policy/capacity_signals.h"
+#include "gtm/health/capacity_signals.h"
 #include "gtm/zone/wire.h"
 
 /* ---- eligible edges ---- */

@@ -5,8 +5,8 @@
  */
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
+#include "gtm/health/error_status.h"
 #include "gtm/policy/active_passive.h"
-#include "gtm/policy/error_status.h"
 #include "gtm/steer/query_log_reason.h"
 #include "gtm/steer/table_rows.h"
 

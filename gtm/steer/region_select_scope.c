@@ -91,7 +91,7 @@ bool select_first(const struct steer_query *query, enum steer_by by, struct span
 	return false;
 }
 
-/* gtm/policy/flow_model.c models this function, and must match it. `route` starts with the first
+/* gtm/spillover/flow_model.c models this function, and must match it. `route` starts with the first
  * region that can answer. `limits`, if not NULL, replaces the limits of uncapped regions. */
 static void select_by_hash(const struct steer_query *query, struct span order, uint64_t hash,
 			   const struct admit_shares *limits, struct steer_route *route)

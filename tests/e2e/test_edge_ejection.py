@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """One edge gets 500s from its origin, in a region so large that the GTM sees only its summary. The timing is tested in
-tests/unit/gtm/policy/test_error_limit.c."""
+tests/unit/gtm/health/test_error_limit.c."""
 import dns.dnssec
 import dns.edns
 import dns.message

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Steering by error rate, with origins that pass their health checks. Each case has a service of its own in one
-cluster. How long each decision takes is tested in virtual time: tests/unit/gtm/policy/test_error_steering.c."""
+cluster. How long each decision takes is tested in virtual time: tests/unit/gtm/health/test_error_steering.c."""
 import contextlib
 import json
 import re

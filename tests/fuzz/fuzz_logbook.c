@@ -3,7 +3,7 @@
  * fuzz: a GTM's logbook, which holds the notes of gates and orders as other GTMs say them, too.
  * Whatever it says, there is an answer, and a logbook that can be read again.
  */
-#include "gtm/policy/probe_hold.h"
+#include "gtm/health/probe_hold.h"
 #include "tests/unit/gtm/policy/bridge.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -31,7 +31,7 @@ WRAPPERS = {
     r"uthash\.h": ["core/base/hash_table.h"],
     r"protobuf-c/|proto/": ["cluster/codec/", "cluster/identity/", "cluster/records/", "cluster/rollout/",
                             "cluster/transport/", "edge/trace/otlp.c",
-                            "gtm/answer/dnstap.c", "gtm/policy/manual_overrides.c", "gtm/policy/spillover_gossip.c",
+                            "gtm/answer/dnstap.c", "gtm/policy/manual_overrides.c", "gtm/spillover/spillover_gossip.c",
                             "gtm/policy/saved_state_format.c"],
 }
 
@@ -41,10 +41,12 @@ def allowed_includes() -> dict[str, set[str]]:
     allowed: dict[str, set[str]] = {}
     for top, uses, names in LINE.findall(pathlib.Path(LAYERS).read_text()):
         below = {directory for directory in allowed if directory.split("/")[0] in uses.split()}
-        for directory in [f"{top}/{name}" for name in names.split()] + [top]:
-            if directory in allowed:
-                sys.exit(f"{LAYERS}: {directory} is listed twice")
-            allowed[directory] = below = below | {directory}
+        for layer in [{f"{top}/{name}" for name in joined.split("+")} for joined in names.split()] + [{top}]:
+            below = below | layer
+            for directory in layer:
+                if directory in allowed:
+                    sys.exit(f"{LAYERS}: {directory} is listed twice")
+                allowed[directory] = below
     return allowed
 
 

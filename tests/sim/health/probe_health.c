@@ -11,7 +11,7 @@
 #include "daemon/probe/vantage_points.h"
 #include "edge/control/withdrawal.h"
 #include "gtm/conf/probe_target_select.h"
-#include "gtm/policy/address_removal.h"
+#include "gtm/health/address_removal.h"
 #include "tests/sim/health/world.h"
 
 enum { HTTP_TIMEOUT_MS = 2000, REGION_POINTS = 5, STUCK_AFTER_S = 5 };

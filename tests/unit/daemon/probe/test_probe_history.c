@@ -15,7 +15,7 @@
 #include "core/base/obj.h"
 #include "core/base/rng.h"
 #include "daemon/probe/vantage_points.h"
-#include "gtm/policy/address_removal.h"
+#include "gtm/health/address_removal.h"
 
 enum { N_EDGES = 6, N_MEMBERS = 8, N_LAYERS = LAYER_QUIC + 1, N_SEEDS = 40 };
 enum { A = 0x03, B = 0x0c, C = 0x30, ONE_OF_C = 0x10, ALL = 0x3f }; /* edges, as bits */

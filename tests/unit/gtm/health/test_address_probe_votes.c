@@ -1,0 +1,624 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * reachability: from the vantage points' results to DNS answers, in simulated time. Three regions
+ * of two dual-stack edges and two GTMs; the real request, assignment, pilot and table.
+ */
+#include "gtm/health/address_removal.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/base/obj.h"
+#include "daemon/probe/vantage_points.h"
+#include "gtm/conf/probe_target_select.h"
+#include "gtm/conf/steering_compile.h"
+#include "gtm/policy/planner.h"
+#include "gtm/steer/table_rows.h"
+
+enum { N_EDGES = 6, GTM = N_EDGES, N_MEMBERS = 8, ALL = 0xff, ALL_EDGES = 0x3f };
+enum { A = 0x03, B = 0x0c, C = 0x30, GTMS = 0xc0 }; /* members, as bits */
+enum { V4, V6 };
+
+static const char *const names[N_MEMBERS] = { "a1", "a2", "b1", "b2", "c1", "c2", "g1", "g2" };
+static const char *const regions[N_MEMBERS / 2] = { "a", "b", "c", "control" };
+
+struct stage {
+	/* Bit i: member i cannot reach the edge's address at port 443, or at port 80. */
+	uint8_t blocked[N_EDGES][2], blocked_at_80;
+	uint8_t dead, draining, released, without_ipv6; /* members, as bits */
+	uint8_t ipv4_only;                              /* edges without an IPv6 address */
+	bool is_deaf;
+	uint8_t mute; /* members without results */
+	uint8_t idle; /* edges without requests */
+	bool has_client_probes;
+	uint8_t tls_stalls; /* edges */
+	bool has_worked[N_MEMBERS][N_EDGES][2][2];
+
+	mono_t now;
+	struct conf *file;
+	struct gtm_steering steering;
+	struct buf request;
+	struct address_removal *reachability;
+	struct planner *pilot;
+	struct steer_table *table;
+};
+
+static struct addr address_of(size_t edge, int family)
+{
+	char text[32];
+	struct addr addr;
+
+	snprintf(text, sizeof(text), family == V4 ? "10.0.0.%zu" : "fd00::%zu", edge);
+	assert_true(addr_parse_ip(span_str(text), &addr));
+	return addr;
+}
+
+static void publish(const struct stage *stage, struct view *view, size_t i,
+		    struct reach_result *results, size_t n)
+{
+	CLEANUP(buf_fini) struct buf note;
+
+	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
+	assert_int_equal(reach_record_pack(!(stage->without_ipv6 >> i & 1),
+					   i >= GTM ? buf_span(&stage->request) : SPAN_NONE,
+					   results, n, &note),
+			 0);
+	if (!(stage->released >> i & 1))
+		view->members[i].records[RECORD_REACH] = view_bytes(view, buf_span(&note));
+}
+
+static struct view *make_view(const struct stage *stage)
+{
+	struct view *view = view_new(N_MEMBERS);
+
+	for (size_t i = 0; i < N_MEMBERS; i++) {
+		struct view_member *member = &view->members[i];
+
+		*member = (struct view_member){
+			.id = { { (uint8_t)i } },
+			.name = names[i],
+			.region = regions[i / 2],
+			.roles = i < GTM ? ROLE_EDGE : ROLE_GTM,
+			.state = stage->dead >> i & 1 ? MEMBER_DEAD : MEMBER_ALIVE,
+			.draining = stage->draining >> i & 1,
+		};
+		publish(stage, view, i, NULL, 0);
+		if (i >= GTM)
+			continue;
+		member->addresses[member->n_addresses++] = address_of(i, V4);
+		if (!(stage->ipv4_only >> i & 1))
+			member->addresses[member->n_addresses++] = address_of(i, V6);
+		if (!(stage->released >> i & 1))
+			member->ports = (struct public_ports){ .is_published = true,
+							       .n = 2,
+							       .at = { { 443, 3 }, { 80, 3 } } };
+		if (stage->has_client_probes)
+			member->ports.offer =
+				(struct probe_offer){ .ports = { OFFER_TLS, OFFER_CLEARTEXT } };
+		member->capacity_rps = 1000;
+		member->load_rps = stage->idle >> i & 1 ? 0 : 100;
+		member->services = view_services(view, 1);
+		member->services[member->n_services++] =
+			(struct view_service){ "web", HEALTH_UP, .share_pct = 100 };
+	}
+	return view;
+}
+
+/* The results that member `i` has once its probes have settled. */
+static void probe(struct stage *stage, struct view *view, size_t i)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct reach_result results[N_EDGES * 8];
+	int families[N_EDGES * 8];
+	struct assignment assignment;
+	bool any_ok[2] = { false };
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	view->self = view->members[i].id;
+	assert_int_equal(assignment_make(view, &arena, &assignment), 0);
+	for (size_t k = 0; k < assignment.n; k++) {
+		const struct reach_target *target = &assignment.all[k].target;
+		size_t edge = target->edge->id.bytes[0];
+		int family = families[k] = addr_ip(&target->addr).len == 16;
+		bool is_80 = addr_port(&target->addr) == 80;
+		bool ok =
+			!((stage->blocked[edge][family] | (is_80 ? stage->blocked_at_80 : 0)) >> i &
+			  1);
+
+		any_ok[family] |= ok;
+		stage->has_worked[i][edge][family][is_80] |= ok;
+		results[k] =
+			(struct reach_result){ target->key, ok ? REACH_OK : REACH_TIMEOUT,
+					       .has_worked =
+						       stage->has_worked[i][edge][family][is_80] };
+		if (ok && target->layer == LAYER_TLS && (stage->tls_stalls >> edge & 1))
+			results[k].outcome = REACH_STALLED;
+	}
+	for (size_t k = 0; k < assignment.n; k++)
+		results[k].is_confirmed = results[k].outcome != REACH_OK && any_ok[families[k]];
+	publish(stage, view, i, results, stage->mute >> i & 1 ? 0 : assignment.n);
+}
+
+/* Steps of one second, or of ten if the time is long. */
+static void pass(struct stage *stage, int seconds)
+{
+	CLEANUP(arena_fini) struct arena arena;
+	struct view *view = make_view(stage);
+	int step_s = seconds > 20 ? 10 : 1;
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	const struct reach_request *request = reach_request_read(buf_span(&stage->request), &arena);
+	for (size_t i = 0; i < N_MEMBERS; i++)
+		probe(stage, view, i);
+	view->self = view->members[GTM].id;
+	view->is_isolated = stage->is_deaf;
+	for (; seconds > 0; seconds -= step_s) {
+		stage->now = mono_add_ms(stage->now, step_s * MS_PER_S);
+		assert_int_equal(address_removal_update(stage->reachability, request, view,
+							(struct reach_results){ 0 },
+							&stage->steering.conf.rules->health,
+							stage->now),
+				 0);
+		planner_set_unreachable(stage->pilot,
+					address_removal_summary(stage->reachability)->unreachable);
+		assert_true(planner_step(stage->pilot, view,
+					 (struct steer_time){ stage->now, 0 }) >= 0);
+	}
+	view_unref(view);
+	if (stage->table)
+		snapshot_unref(steer_table_snapshot(stage->table));
+	assert_int_equal(
+		steer_table_for_zones(planner_decision(stage->pilot), NULL, NULL, &stage->table),
+		0);
+}
+
+static int setup(void **state)
+{
+	static const char config[] =
+		"node: {name: g1, region: control}\nregions:\n"
+		"- {name: a, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
+		"- {name: b, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
+		"- {name: c, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
+		"dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: [\n"
+		"  {name: www.test, service: web, policy: failover, regions: [a, b, c]}]}]}\n";
+	struct stage *stage = *state = calloc(1, sizeof(*stage));
+	void *root;
+
+	assert_int_equal(
+		conf_read_text(span_str(config), "gtm.yaml", &gtm_section, &stage->file, &root), 0);
+	struct gtm_conf *gtm = root;
+	gtm->cluster.set = true;
+	assert_int_equal(gtm_steering_read(stage->file, gtm, &stage->steering), 0);
+	buf_init(&stage->request, GOSSIP_RECORD_MAX_BYTES);
+	struct probe_plan *plan;
+	assert_int_equal(probe_plan_new(gtm, NULL, &plan), 0);
+	buf_add(&stage->request, buf_span(&plan->packed));
+	probe_plan_free(plan);
+	assert_int_equal(address_removal_new(&stage->reachability), 0);
+	return planner_new(&stage->steering.conf, NULL, (struct steer_time){ stage->now, 0 },
+			   &stage->pilot);
+}
+
+static int teardown(void **state)
+{
+	struct stage *stage = *state;
+
+	snapshot_unref(steer_table_snapshot(stage->table));
+	planner_free(stage->pilot);
+	address_removal_free(stage->reachability);
+	buf_fini(&stage->request);
+	gtm_steering_fini(&stage->steering);
+	conf_free(stage->file);
+	free(stage);
+	return 0;
+}
+
+/* The edges that DNS may answer with, as bits. */
+static unsigned answered(const struct stage *stage, int family)
+{
+	unsigned edges = 0;
+
+	for (size_t i = 0; i < N_EDGES / 2; i++) {
+		const struct steer_site_family *site =
+			&stage->table->rows[0].sites[i].families[family];
+
+		for (size_t k = 0; k < site->n_edges; k++)
+			edges |= 1U << addr_ip(&site->edges[k].addr).at[family == V4 ? 3 : 15];
+	}
+	return edges;
+}
+
+static void block(struct stage *stage, unsigned edges, int family, uint8_t from)
+{
+	for (size_t i = 0; i < N_EDGES; i++) {
+		if (edges >> i & 1)
+			stage->blocked[i][family] = from;
+	}
+}
+
+static void block_both(struct stage *stage, unsigned edges, uint8_t from)
+{
+	block(stage, edges, V4, from);
+	block(stage, edges, V6, from);
+}
+
+static size_t n_listed(const struct stage *stage, enum unreachable_state state)
+{
+	const struct unreachable *set = address_removal_summary(stage->reachability)->unreachable;
+	size_t n = 0;
+
+	for (size_t i = 0; set && i < set->n; i++)
+		n += set->all[i].state == state;
+	return n;
+}
+
+/* The time from a failure to its result, and the most that the GTM may add in these tests. The rest
+ * of the 13 s is left for gossip. */
+enum { DETECTION_MS = REACH_INTERVAL_MS + REACH_FALL * REACH_TIMEOUT_MS, DECISION_S = 6 };
+_Static_assert(DETECTION_MS + DECISION_S * 1000 <= 12000, "an address leaves DNS within 13 s");
+
+static void an_unreachable_edge_is_neither_answered_nor_capacity(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	assert_int_equal(stage->table->rows[0].statuses[0].full_pct, 10);
+	block_both(stage, 0x01, ALL);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	assert_int_equal(stage->table->rows[0].statuses[0].full_pct, 20);
+	block_both(stage, 0x01, 0);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
+static void two_of_three_regions_can_be_black_holed(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block_both(stage, A | B, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), C);
+	assert_int_equal(stage->table->rows[0].statuses[0].finding, FINDING_ADDRESSES_FAIL);
+	block_both(stage, C, ALL);
+	pass(stage, 200);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	assert_int_equal(answered(stage, V6), ALL_EDGES);
+}
+
+static void a_region_without_ipv6_loses_only_its_aaaa_records(void **state)
+{
+	struct stage *stage = *state;
+	const struct client_net client = { .is_v4 = true };
+
+	pass(stage, 1);
+	block(stage, B | C, V6, A); /* it is broken in both directions */
+	block(stage, A, V6, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	assert_int_equal(answered(stage, V6), B | C);
+	assert_int_equal(steer_route(stage->table, 0, STEER_AAAA, &client).region, 0); /* NODATA */
+}
+
+static void a_region_that_has_lost_ipv4_passes_a_queries_on(void **state)
+{
+	struct stage *stage = *state;
+	const struct client_net client = { .is_v4 = true };
+
+	pass(stage, 1);
+	block(stage, A, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(steer_route(stage->table, 0, STEER_A, &client).region, 1);
+	assert_int_equal(steer_route(stage->table, 0, STEER_AAAA, &client).region, 0);
+}
+
+static void the_only_ipv6_may_be_removed_but_not_the_only_ipv4(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->ipv4_only = B | C;
+	pass(stage, 1);
+	block(stage, A, V6, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V6), 0);
+
+	stage->draining = B | C;
+	block(stage, A, V6, 0);
+	block(stage, A, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(n_listed(stage, UNREACHABLE_REMOVED), 4);
+	assert_int_equal(answered(stage, V4), A);
+	assert_int_equal(answered(stage, V6), A);
+}
+
+static void ipv6_is_probed_by_the_members_that_have_it(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->without_ipv6 = GTMS | 0x15;
+	block(stage, ALL_EDGES, V6, stage->without_ipv6);
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V6), ALL_EDGES);
+	block(stage, 0x01, V6, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V6), ALL_EDGES & ~0x01);
+}
+
+static void vantage_points_that_lose_their_own_network_remove_nothing(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block_both(stage, ALL_EDGES, GTMS | B);
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	block(stage, ALL_EDGES, V6, ALL);
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V6), ALL_EDGES);
+}
+
+static void clients_outvote_a_single_probing_region(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->released = ALL_EDGES; /* only the GTMs probe */
+	pass(stage, 1);
+	block_both(stage, A, ALL);
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	assert_true(n_listed(stage, UNREACHABLE_OUTVOTED) > 0);
+	stage->idle = A;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+	stage->idle = 0;
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void clients_of_another_family_outvote_nothing(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->released = ALL_EDGES;
+	stage->ipv4_only = 0x02;
+	pass(stage, 1);
+	block(stage, A, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void clients_of_another_port_outvote_nothing(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->has_client_probes = true;
+	stage->mute = ALL_EDGES;
+	pass(stage, 1);
+	stage->tls_stalls = A;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void client_probes_count_behind_a_firewall_that_admits_only_gtms(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->has_client_probes = true;
+	block_both(stage, 0x01, ALL_EDGES);
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	stage->tls_stalls = 0x01;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
+static void a_failure_without_new_results_expires(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 1);
+	stage->mute = ALL;
+	pass(stage, 290);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	assert_true(
+		mono_before(address_removal_summary(stage->reachability)->update_at, MONO_NEVER));
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
+static void a_firewall_that_always_blocked_the_probes_costs_no_region(void **state)
+{
+	struct stage *stage = *state;
+
+	block_both(stage, A, ALL);
+	block_both(stage, B, ALL_EDGES); /* only the GTMs are let in */
+	stage->released = ALL_EDGES;     /* and they are upgraded first */
+	pass(stage, 10);
+	stage->released = 0;
+	pass(stage, 10);
+	assert_int_equal(n_listed(stage, UNREACHABLE_NEVER_WORKED), 4);
+	stage->released = 0x80;
+	stage->dead = 0x80;
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
+static void released_edges_are_probed_at_the_standard_ports(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->released = ALL_EDGES;
+	pass(stage, 1);
+	block(stage, 0x04, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x04);
+}
+
+static void what_has_worked_survives_new_vantage_points_and_a_restart(void **state)
+{
+	struct stage *stage = *state;
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
+	pass(stage, 1);
+	address_removal_save(stage->reachability, &file);
+	address_removal_free(stage->reachability);
+	assert_int_equal(address_removal_new(&stage->reachability), 0);
+	address_removal_load(stage->reachability, buf_span(&file), stage->now);
+	memset(stage->has_worked, 0, sizeof(stage->has_worked));
+	block(stage, 0x01, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
+static void a_port_that_is_closed_everywhere_is_ignored(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	stage->blocked_at_80 = ALL;
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	assert_true(n_listed(stage, UNREACHABLE_EVERYWHERE) > 0);
+}
+
+static void a_flapping_address_returns_later_each_time(void **state)
+{
+	struct stage *stage = *state;
+	int waits_s[3] = { 0 };
+
+	pass(stage, 1);
+	for (size_t i = 0; i < ARRAY_LEN(waits_s); i++) {
+		block(stage, 0x01, V4, ALL);
+		pass(stage, 1);
+		block(stage, 0x01, V4, 0);
+		for (; answered(stage, V4) != ALL_EDGES && waits_s[i] < 100; waits_s[i]++)
+			pass(stage, 1);
+	}
+	assert_int_equal(waits_s[0], 1);
+	assert_in_range(waits_s[1], 25, 32);
+	assert_in_range(waits_s[2], 45, 62);
+}
+
+static void addresses_that_failed_together_return_together(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 1);
+	block(stage, ALL_EDGES, V4, ALL);
+	pass(stage, 10);
+	block(stage, ALL_EDGES & ~0x01, V4, 0);
+	pass(stage, 3);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+
+	/* One that stays down is removed, but has not been flapping. */
+	pass(stage, 5);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	block(stage, 0x01, V4, 0);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
+static void a_draining_edge_may_close_its_ports(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	for (int i = 0; i < 3; i++) {
+		stage->draining = 0x01;
+		block_both(stage, 0x01, ALL);
+		pass(stage, 10);
+		assert_null(address_removal_summary(stage->reachability)->unreachable);
+		stage->draining = 0;
+		block_both(stage, 0x01, 0);
+		pass(stage, 1);
+		assert_int_equal(answered(stage, V4), ALL_EDGES);
+	}
+}
+
+static void a_silent_region_leaves_although_its_ports_answer(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	stage->dead = A;
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void a_gtm_that_is_cut_off_answers_as_before(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 60);
+	block(stage, 0x04, V4, GTMS); /* the first sign of the partition */
+	pass(stage, 1);
+	block_both(stage, ALL_EDGES, ALL);
+	stage->is_deaf = true;
+	pass(stage, 1);
+	stage->dead = ALL & ~(1 << GTM);
+	pass(stage, 600);
+	assert_true(stage->table->decision->is_cut_off);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
+static void an_operator_can_force_an_unreachable_region_up(void **state)
+{
+	struct stage *stage = *state;
+	const struct region_override up = { .region = "a",
+					    .kind = OVERRIDE_UP,
+					    .to_permille = 1000 };
+
+	pass(stage, 1);
+	block_both(stage, A, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+	assert_int_equal(overrides_add(planner_overrides(stage->pilot), &up,
+				       (struct steer_time){ stage->now, 0 }),
+			 0);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
+#define STAGED(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		STAGED(an_unreachable_edge_is_neither_answered_nor_capacity),
+		STAGED(two_of_three_regions_can_be_black_holed),
+		STAGED(a_region_without_ipv6_loses_only_its_aaaa_records),
+		STAGED(a_region_that_has_lost_ipv4_passes_a_queries_on),
+		STAGED(the_only_ipv6_may_be_removed_but_not_the_only_ipv4),
+		STAGED(ipv6_is_probed_by_the_members_that_have_it),
+		STAGED(vantage_points_that_lose_their_own_network_remove_nothing),
+		STAGED(clients_outvote_a_single_probing_region),
+		STAGED(clients_of_another_family_outvote_nothing),
+		STAGED(clients_of_another_port_outvote_nothing),
+		STAGED(client_probes_count_behind_a_firewall_that_admits_only_gtms),
+		STAGED(a_failure_without_new_results_expires),
+		STAGED(a_firewall_that_always_blocked_the_probes_costs_no_region),
+		STAGED(released_edges_are_probed_at_the_standard_ports),
+		STAGED(what_has_worked_survives_new_vantage_points_and_a_restart),
+		STAGED(a_port_that_is_closed_everywhere_is_ignored),
+		STAGED(a_flapping_address_returns_later_each_time),
+		STAGED(addresses_that_failed_together_return_together),
+		STAGED(a_draining_edge_may_close_its_ports),
+		STAGED(a_silent_region_leaves_although_its_ports_answer),
+		STAGED(a_gtm_that_is_cut_off_answers_as_before),
+		STAGED(an_operator_can_force_an_unreachable_region_up),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
