@@ -36,7 +36,7 @@ from test_upgrade_overrides import relay
 from wait import until
 
 EDGE, GTM, DEADLINE_S = "eu-west-1", "gtm-1", 60
-HOST, TARGET = "app.example.net", "192.0.2.9"
+HOST, TARGET = "app.example.net", "127.0.54.9"
 REFUSAL = "a binary upgrade is in progress"
 UPGRADE_REQUEST = b"MSCK\x01\x01"
 
@@ -126,6 +126,7 @@ class Subject:
 class Edge(Subject):
     def __init__(self, folder: pathlib.Path, stack: contextlib.ExitStack):
         self.resolver = NameServer()
+        self.resolver.records[HOST, "A"] = ["127.0.54.1"]
         stack.callback(self.resolver.stop)
         cluster = self.cluster = Cluster(folder)
         stack.callback(cluster.stop)
@@ -212,6 +213,7 @@ class Edge(Subject):
 class Gtm(Subject):
     def __init__(self, folder: pathlib.Path, stack: contextlib.ExitStack):
         self.resolver = NameServer()
+        self.resolver.records[HOST, "A"] = ["127.0.54.1"]
         stack.callback(self.resolver.stop)
         cluster = self.cluster = Cluster(folder)
         stack.callback(cluster.stop)
@@ -346,8 +348,7 @@ ROWS = [
     Row("steering.gates", Gtm, Gtm.overload, Gtm.has_spillover, b"web", is_slow=True),
     Row("enrolments.json", Gtm, Gtm.note_enrolments, lambda gtm: gtm.first_seen() == gtm.seen, EDGE.encode(), is_slow=True),
     Row("targets.json", Gtm, Gtm.learn_target, lambda gtm: gtm.answer("target") == [TARGET], TARGET.encode()),
-    Row("steering.reachable", Gtm, lambda gtm: gtm.fail_probes(gtm.first, gtm.is_address_removed), Gtm.is_address_removed,
-        step=0),
+    Row("steering.reachable", Gtm, lambda gtm: gtm.fail_probes(gtm.first, gtm.is_address_removed), Gtm.is_address_removed),
     Row("steering.down", Gtm, lambda gtm: gtm.fail_probes(gtm.second, gtm.is_region_down), Gtm.is_region_down),
     Row("steering.orders", Gtm, lambda gtm: gtm.ctl("override", "us-east", "up", "--reason", "new routers"),
         lambda gtm: "new routers" in gtm.ctl("override"), b"new routers", step=2, command="refused"),
