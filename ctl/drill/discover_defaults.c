@@ -181,7 +181,7 @@ static int pick_region(struct defaults *ctx, bool needs_from)
 static int fill_target(struct defaults *ctx)
 {
 	struct drill *drill = ctx->drill;
-	bool needs_from = drill->fault.kind == DRILL_PARTITION && !drill->fault.n_from;
+	bool needs_from = drill->fault.kind == FAULT_PARTITION && !drill->fault.n_from;
 	int status = COMMAND_OK;
 
 	if (!drill->target.pick)
@@ -341,7 +341,7 @@ static int fill_defaults(struct defaults *ctx)
 	if (status != COMMAND_OK)
 		return status;
 	json_object_set_new(ctx->settings, "edge", get_edge_settings(ctx));
-	if (drill->fault.kind == DRILL_ORIGINS && drill_has_auto(drill) &&
+	if (drill->fault.kind == FAULT_ORIGINS && drill_has_auto(drill) &&
 	    !json_object_get(ctx->settings, "edge"))
 		return command_fail(ctx->ctl, COMMAND_FAILED,
 				    "no edge has reported its health check settings; start an "

@@ -20,10 +20,10 @@ enum { NAME_MAX_BYTES = 63, HOUR_MS = 3600 * 1000, DEFAULT_RECOVERED_MS = 300 * 
 	{ .name = (name_), .type = CONF_TYPE_STRING, CONF_AT(type_, field_), .initial = (initial_), .help = (help_) }
 
 static const struct conf_choice kinds[] = {
-	{ "drain", DRILL_DRAIN }, { "stop", DRILL_STOP }, { "kill", DRILL_KILL }, { "blackhole", DRILL_BLACKHOLE },
-	{ "partition", DRILL_PARTITION }, { "brownout", DRILL_BROWNOUT }, { "origins", DRILL_ORIGINS },
-	{ "port-blackhole", DRILL_PORT_BLACKHOLE }, { "origin-errors", DRILL_ORIGIN_ERRORS }, { "origin-hang", DRILL_ORIGIN_HANG },
-	{ "origin-slow", DRILL_ORIGIN_SLOW }, { NULL, 0 },
+	{ "drain", FAULT_DRAIN }, { "stop", FAULT_STOP }, { "kill", FAULT_KILL }, { "blackhole", FAULT_BLACKHOLE },
+	{ "partition", FAULT_PARTITION }, { "brownout", FAULT_BROWNOUT }, { "origins", FAULT_ORIGINS },
+	{ "port-blackhole", FAULT_PORT_BLACKHOLE }, { "origin-errors", FAULT_ORIGIN_ERRORS }, { "origin-hang", FAULT_ORIGIN_HANG },
+	{ "origin-slow", FAULT_ORIGIN_SLOW }, { NULL, 0 },
 };
 static const struct conf_choice picks[] = { { "region", DRILL_PICK_REGION }, { "gtm", DRILL_PICK_GTM }, { NULL, 0 } };
 static const struct conf_choice directions[] = { { "both", 0 }, { "in", 1 }, { "out", 2 }, { NULL, 0 } };
@@ -176,12 +176,7 @@ const struct conf_section drill_section = {
 
 const char *drill_kind_name(const struct drill *drill)
 {
-	return kinds[drill->fault.kind - DRILL_DRAIN].word;
-}
-
-const char *drill_direction_name(const struct drill *drill)
-{
-	return directions[drill->fault.direction].word;
+	return kinds[drill->fault.kind].word;
 }
 
 static void check_drill_name(struct conf *conf, const char *const *name)
@@ -235,7 +230,7 @@ static void check_drill_target(struct conf *conf, const struct drill *drill)
 	if (!target->region && !target->n_members && !target->service && !target->pick)
 		conf_error(conf, target,
 			   "the target needs a `region`, `members`, a `service` or `pick`");
-	if (target->service && !drill_is_gradual(drill))
+	if (target->service && !fault_kind_has_level(drill->fault.kind))
 		conf_error(conf, &target->service,
 			   "the fault `%s` affects whole members and cannot be limited to a "
 			   "service; remove `service`",
@@ -252,16 +247,16 @@ static void check_drill_fault(struct conf *conf, const struct drill *drill)
 		bool is_given;
 		int kind;
 	} keys[] = {
-		{ &fault->real, fault->real, DRILL_KILL },
-		{ &fault->bad_content, fault->bad_content, DRILL_DRAIN },
-		{ &fault->from, fault->n_from > 0, DRILL_PARTITION },
-		{ &fault->direction, fault->direction != 0, DRILL_PARTITION },
-		{ &fault->latency_ms, fault->latency_ms > 0 && fault->kind != DRILL_ORIGIN_SLOW,
-		  DRILL_BROWNOUT },
-		{ &fault->errors, fault->errors > 0, DRILL_BROWNOUT },
-		{ &fault->capacity_cut, fault->capacity_cut > 0, DRILL_BROWNOUT },
+		{ &fault->real, fault->real, FAULT_KILL },
+		{ &fault->bad_content, fault->bad_content, FAULT_DRAIN },
+		{ &fault->from, fault->n_from > 0, FAULT_PARTITION },
+		{ &fault->direction, fault->direction != 0, FAULT_PARTITION },
+		{ &fault->latency_ms, fault->latency_ms > 0 && fault->kind != FAULT_ORIGIN_SLOW,
+		  FAULT_BROWNOUT },
+		{ &fault->errors, fault->errors > 0, FAULT_BROWNOUT },
+		{ &fault->capacity_cut, fault->capacity_cut > 0, FAULT_BROWNOUT },
 		{ &drill->target.share, drill->target.share < 100 && !drill_hits_origins(drill),
-		  DRILL_ORIGINS },
+		  FAULT_ORIGINS },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
@@ -270,12 +265,12 @@ static void check_drill_fault(struct conf *conf, const struct drill *drill)
 				   "this key does not apply to the fault `%s`; remove it",
 				   drill_kind_name(drill));
 	}
-	if (fault->kind == DRILL_PARTITION && fault->n_from == 0 && !drill->target.pick)
+	if (fault->kind == FAULT_PARTITION && fault->n_from == 0 && !drill->target.pick)
 		conf_error(conf, fault,
 			   "a partition needs `from`, the regions to isolate the target from");
-	if (fault->kind == DRILL_ORIGIN_SLOW && !fault->latency_ms)
+	if (fault->kind == FAULT_ORIGIN_SLOW && !fault->latency_ms)
 		conf_error(conf, fault, "`origin-slow` needs `latency`, such as 4s");
-	if (fault->kind == DRILL_BROWNOUT && !fault->latency_ms && !fault->errors &&
+	if (fault->kind == FAULT_BROWNOUT && !fault->latency_ms && !fault->errors &&
 	    !fault->capacity_cut)
 		conf_error(conf, fault, "a brownout needs `latency`, `errors` or `capacity_cut`");
 }
@@ -478,17 +473,6 @@ void drill_check(struct conf *conf, struct drill *drill)
 	describe_target(drill);
 }
 
-bool drill_hits_origins(const struct drill *drill)
-{
-	return drill->fault.kind == DRILL_ORIGINS || drill->fault.kind == DRILL_ORIGIN_ERRORS ||
-	       drill->fault.kind == DRILL_ORIGIN_HANG || drill->fault.kind == DRILL_ORIGIN_SLOW;
-}
-
-bool drill_is_gradual(const struct drill *drill)
-{
-	return drill->fault.kind == DRILL_BROWNOUT || drill_hits_origins(drill);
-}
-
 static void add_query_list(struct buf *out, const char *key, const char *const *names, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -504,8 +488,8 @@ void drill_add_fault_query(const struct drill *drill, struct buf *out)
 	buf_printf(out, "fault=%s%s", drill_kind_name(drill), fault->real ? "&real=1" : "");
 	add_query_list(out, "&service=", &drill->target.service, drill->target.service != NULL);
 	add_query_list(out, "&regions=", fault->from, fault->n_from);
-	if (fault->kind == DRILL_PARTITION)
-		buf_printf(out, "&direction=%s", drill_direction_name(drill));
+	if (fault->kind == FAULT_PARTITION)
+		buf_printf(out, "&direction=%s", directions[fault->direction].word);
 	if (drill_hits_origins(drill))
 		buf_printf(out, "&share_pct=%u", drill->target.share);
 	if (fault->latency_ms)

@@ -5,25 +5,13 @@
 #pragma once
 
 #include "core/conf/conf.h"
+#include "daemon/drill/fault_injection.h"
 #include "daemon/drill/synthetic_settings.h"
 
 enum { DRILL_MAX_OBSERVERS = 16, DRILL_TEXT_MAX = 120 };
 /* With `failback`, clients must stay away from the recovered region for this long. */
 enum { DRILL_FAILBACK_HOLD_MS = 5000 };
 
-enum drill_kind {
-	DRILL_DRAIN = 1,
-	DRILL_STOP,
-	DRILL_KILL,
-	DRILL_BLACKHOLE,
-	DRILL_PARTITION,
-	DRILL_BROWNOUT,
-	DRILL_ORIGINS,
-	DRILL_PORT_BLACKHOLE,
-	DRILL_ORIGIN_ERRORS,
-	DRILL_ORIGIN_HANG,
-	DRILL_ORIGIN_SLOW,
-};
 enum drill_pick { DRILL_PICK_NONE, DRILL_PICK_REGION, DRILL_PICK_GTM };
 
 /* Shares are in percent; drill_file.c describes each field. A key that may be `auto` is stored
@@ -38,7 +26,7 @@ struct drill {
 		int pick; /* enum drill_pick */
 	} target;
 	struct drill_fault {
-		int kind; /* enum drill_kind */
+		int kind; /* enum fault_kind */
 		bool real, bad_content;
 		const char **from;
 		size_t n_from;
@@ -100,7 +88,6 @@ struct drill {
 };
 extern const struct conf_section drill_section;
 const char *drill_kind_name(const struct drill *drill);
-const char *drill_direction_name(const struct drill *drill);
 
 /* Adds cross-key errors to `conf`, and sets the derived fields. Values to be discovered from the
  * cluster stay empty; call it again once they are filled in (discover_defaults.h). */
@@ -109,9 +96,10 @@ void drill_check(struct conf *conf, struct drill *drill);
 /* Append "fault=…&…" and "&region=…" to an admin query (docs/internals/drills.md). */
 void drill_add_fault_query(const struct drill *drill, struct buf *out);
 void drill_add_target_query(const struct drill *drill, struct buf *out);
-bool drill_hits_origins(const struct drill *drill);
-/* false: the fault is either on or off at a member */
-bool drill_is_gradual(const struct drill *drill);
+static inline bool drill_hits_origins(const struct drill *drill)
+{
+	return fault_kind_hits_origins(drill->fault.kind);
+}
 
 static inline bool drill_is_auto(const char *text)
 {
@@ -121,7 +109,7 @@ bool drill_has_auto(const struct drill *drill);
 
 static inline bool drill_tests_error_steering(const struct drill *drill)
 {
-	return drill_hits_origins(drill) && drill->fault.kind != DRILL_ORIGINS;
+	return drill_hits_origins(drill) && drill->fault.kind != FAULT_ORIGINS;
 }
 
 static inline int64_t drill_fault_ms(const struct drill *drill)

@@ -330,7 +330,7 @@ void evaluate_stamps(struct record *record)
 		/* A keep-alive client may meet a partial fault long after the others have left. */
 		if (at_ms >= injected_ms && !entry->is_recovery_test &&
 		    (entry->kind == CLIENTS_RECONNECTING ||
-		     record->drill->fault.kind == DRILL_DRAIN))
+		     record->drill->fault.kind == FAULT_DRAIN))
 			record->errors_end_ms = MAX(record->errors_end_ms, at_ms - injected_ms);
 	}
 	if (last_error_ms >= injected_ms)

@@ -55,34 +55,35 @@ static void add_detection(json_t *parts, const struct drill *drill, const json_t
 	const char *gossip_name = has_ended ? "rejoin" : "failure detection";
 	const char *gossip_key = has_ended ? "rejoin_ms" : "failure_detection_ms";
 
-	switch ((enum drill_kind)drill->fault.kind) {
-	case DRILL_DRAIN:
-	case DRILL_BROWNOUT:
+	switch ((enum fault_kind)drill->fault.kind) {
+	case FAULT_DRAIN:
+	case FAULT_BROWNOUT:
+	case N_FAULT_KINDS:
 		break;
-	case DRILL_STOP: /* it begins as a drain, and ends as a kill */
+	case FAULT_STOP: /* it begins as a drain, and ends as a kill */
 		if (has_ended)
 			add_setting(parts, gossip_name, timings, gossip_key);
 		break;
-	case DRILL_KILL:
-	case DRILL_PARTITION:
+	case FAULT_KILL:
+	case FAULT_PARTITION:
 		add_setting(parts, gossip_name, timings, gossip_key);
 		break;
-	case DRILL_BLACKHOLE: /* a silent region stays up while probes reach it */
+	case FAULT_BLACKHOLE: /* a silent region stays up while probes reach it */
 		add_setting(parts, gossip_name, timings, gossip_key);
 		add_setting(parts, "probes", timings, "probe_ms");
 		break;
-	case DRILL_PORT_BLACKHOLE:
+	case FAULT_PORT_BLACKHOLE:
 		add_setting(parts, "probes", timings, "probe_ms");
 		break;
-	case DRILL_ORIGINS:
+	case FAULT_ORIGINS:
 		add_setting(parts, "health checks", json_object_get(settings, "edge"),
 			    has_ended ? "origin_up_ms" : "origin_down_ms");
 		break;
-	case DRILL_ORIGIN_ERRORS:
-	case DRILL_ORIGIN_HANG:
-	case DRILL_ORIGIN_SLOW:
+	case FAULT_ORIGIN_ERRORS:
+	case FAULT_ORIGIN_HANG:
+	case FAULT_ORIGIN_SLOW:
 		add_time_part(parts, "latency", has_ended ? 0 : drill->fault.latency_ms);
-		if (!has_ended && drill->fault.kind != DRILL_ORIGIN_ERRORS)
+		if (!has_ended && drill->fault.kind != FAULT_ORIGIN_ERRORS)
 			add_setting(parts, "stall_timeout", json_object_get(settings, "edge"),
 				    "stall_timeout_ms");
 		if (!has_ended)
@@ -135,7 +136,7 @@ static void add_failback(json_t *parts, const struct drill *drill, const json_t 
 		add_setting(parts, "return steps", errors, "steps_ms");
 		return;
 	}
-	if (kind == DRILL_PORT_BLACKHOLE) /* addresses have a separate, equal penalty */
+	if (kind == FAULT_PORT_BLACKHOLE) /* addresses have a separate, equal penalty */
 		add_setting(parts, "flap penalty of the addresses", region, "flap_penalty_ms");
 	add_setting(parts, "failback_delay", region, "return_after_ms");
 	add_setting(parts, "flap penalty", region, "flap_penalty_ms");
@@ -190,7 +191,7 @@ static json_t *derive_objectives(struct drill *drill, const json_t *plan)
 	add_time_part(parts, "ramp", drill->ramp_ms);
 	add_detection(parts, drill, settings, false);
 	add_setting(parts, "switch delay", settings,
-		    drill->fault.kind == DRILL_DRAIN || drill->fault.kind == DRILL_STOP
+		    drill->fault.kind == FAULT_DRAIN || drill->fault.kind == FAULT_STOP
 			    ? "drain_switch_ms"
 			    : "switch_ms");
 	set_if_auto(limits->decided_within, &limits->decided_ms,
@@ -238,7 +239,7 @@ void objectives_derive(struct drill *drill, json_t *plan)
 	if (json_object_get(plan, "settings"))
 		json_object_set_new(plan, "derived", derive_objectives(drill, plan));
 	drill->max_fault_ms = drill_fault_ms(drill);
-	if (drill->fault.kind == DRILL_DRAIN && plan_has_keep_alive(plan))
+	if (drill->fault.kind == FAULT_DRAIN && plan_has_keep_alive(plan))
 		derive_drain_limits(drill, plan);
 	json_object_set_new(plan, "objectives", objectives_list(drill, plan));
 	json_object_set_new(plan, "fault_ms", json_integer(drill_fault_ms(drill)));

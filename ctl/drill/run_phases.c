@@ -254,7 +254,8 @@ static void phase_inject(struct drill_runner *run)
 		struct drill_call *call = &run->targets[i];
 		long long ramp_ms = drill->ramp_ms;
 
-		if (!drill_is_gradual(drill)) /* staggers the targets over the ramp */
+		if (!fault_kind_has_level(
+			    drill->fault.kind)) /* staggers the targets over the ramp */
 			ramp_ms = ramp_ms * (long long)i / (long long)MAX(run->n_targets - 1, 1);
 		drill_call_init(call, &run->coord, string_at(json_array_get(members, i), "name"));
 		call->can_queue = true;

@@ -375,7 +375,7 @@ json_t *evaluate_verdict(const struct record *record)
 			   string_at(objective, "why"));
 		return set_verdict(verdict, "fail", buf_text(&missed));
 	}
-	if (record->drill->fault.kind == DRILL_DRAIN && plan_has_keep_alive(record->plan) &&
+	if (record->drill->fault.kind == FAULT_DRAIN && plan_has_keep_alive(record->plan) &&
 	    explain_drain(&missed, record))
 		return set_verdict(verdict, "fail", buf_text(&missed));
 	return set_verdict(verdict, "pass", "all objectives are met");

@@ -103,7 +103,7 @@ static void a_missed_objective_is_explained_with_its_numbers(void **state)
 
 /* A fault of 50 s. The clients leave after 10 s, and `n_clients` return for its last `n_seconds`.
  */
-static void return_during_fault(struct stage *stage, enum drill_kind kind, int n_clients,
+static void return_during_fault(struct stage *stage, enum fault_kind kind, int n_clients,
 				int n_seconds)
 {
 	stage->drill->fault.kind = kind;
@@ -130,7 +130,7 @@ static void a_recovery_test_is_reported_apart(void **state)
 {
 	struct stage *stage = *state;
 
-	return_during_fault(stage, DRILL_ORIGIN_ERRORS, 4, 6);
+	return_during_fault(stage, FAULT_ORIGIN_ERRORS, 4, 6);
 	assert_outcome(stage, "pass", "");
 	assert_int_equal(stage->record.recovery_tests.n_failed, 24);
 	assert_int_equal(stage->record.recovery_tests.n_clients, 4);
@@ -141,19 +141,19 @@ static void a_recovery_test_is_reported_apart(void **state)
 
 static void most_clients_are_no_recovery_test(void **state)
 {
-	return_during_fault(*state, DRILL_ORIGIN_ERRORS, 8, 1);
+	return_during_fault(*state, FAULT_ORIGIN_ERRORS, 8, 1);
 	assert_outcome(*state, "fail", "8 clients returned for 8 requests");
 }
 
 static void a_long_return_is_no_recovery_test(void **state)
 {
-	return_during_fault(*state, DRILL_ORIGIN_ERRORS, 2, 26);
+	return_during_fault(*state, FAULT_ORIGIN_ERRORS, 2, 26);
 	assert_outcome(*state, "fail", "52 requests, more than a recovery test");
 }
 
 static void only_error_steering_tests_with_clients(void **state)
 {
-	return_during_fault(*state, DRILL_KILL, 1, 1);
+	return_during_fault(*state, FAULT_KILL, 1, 1);
 	assert_outcome(*state, "fail", "traffic moves");
 }
 
@@ -161,7 +161,7 @@ static void a_client_that_never_left_is_no_recovery_test(void **state)
 {
 	struct stage *stage = *state;
 
-	stage->drill->fault.kind = DRILL_ORIGIN_ERRORS;
+	stage->drill->fault.kind = FAULT_ORIGIN_ERRORS;
 	stage->drill->objectives.errors_end_ms = 15000;
 	stage_inject(stage);
 	stage_stamp(stage, STAMP_ALL_DECIDED);
@@ -172,7 +172,7 @@ static void a_client_that_never_left_is_no_recovery_test(void **state)
 
 static void errors_after_the_fault_are_no_recovery_test(void **state)
 {
-	return_during_fault(*state, DRILL_ORIGIN_ERRORS, 1, 1);
+	return_during_fault(*state, FAULT_ORIGIN_ERRORS, 1, 1);
 	stage_seconds(*state, 1, 1, OUTCOME_SERVER_ERROR);
 	assert_outcome(*state, "fail", "errors end");
 }
@@ -236,7 +236,7 @@ static void a_fault_that_has_not_held_proves_nothing(void **state)
 }
 
 /* The reconnecting clients leave in the first second, and the others meet `outcome` for 20 s. */
-static void leave_slowly(struct stage *stage, enum drill_kind kind, enum request_outcome outcome,
+static void leave_slowly(struct stage *stage, enum fault_kind kind, enum request_outcome outcome,
 			 int n_staying)
 {
 	stage->drill->fault.kind = kind;
@@ -253,7 +253,7 @@ static void leave_slowly(struct stage *stage, enum drill_kind kind, enum request
 
 static void a_drain_needs_keep_alive_clients_to_leave(void **state)
 {
-	leave_slowly(*state, DRILL_DRAIN, OUTCOME_SERVED, 2);
+	leave_slowly(*state, FAULT_DRAIN, OUTCOME_SERVED, 2);
 	assert_verdict(*state, "fail", "2 of 5 were still there after 22 s");
 }
 
@@ -261,7 +261,7 @@ static void a_drain_needs_keep_alive_clients_to_return(void **state)
 {
 	struct stage *stage = *state;
 
-	leave_slowly(stage, DRILL_DRAIN, OUTCOME_SERVED, 0);
+	leave_slowly(stage, FAULT_DRAIN, OUTCOME_SERVED, 0);
 	assert_int_equal(stage->record.stamps_ms[STAMP_MOVED_99], 10900);
 	assert_int_equal(stage->record.stamps_ms[STAMP_KEEP_ALIVE_MOVED], 30400);
 	assert_verdict(stage, "fail", "keep-alive clients return");
@@ -274,7 +274,7 @@ static void a_drain_needs_keep_alive_clients_to_return(void **state)
 
 static void a_drain_counts_the_errors_of_keep_alive_clients(void **state)
 {
-	leave_slowly(*state, DRILL_DRAIN, OUTCOME_CONNECT, 0);
+	leave_slowly(*state, FAULT_DRAIN, OUTCOME_CONNECT, 0);
 	assert_verdict(*state, "fail", "errors end");
 }
 
@@ -282,7 +282,7 @@ static void a_drain_without_objectives_needs_its_clients_to_leave(void **state)
 {
 	struct stage *stage = *state;
 
-	stage->drill->fault.kind = DRILL_DRAIN;
+	stage->drill->fault.kind = FAULT_DRAIN;
 	stage_inject(stage);
 	stage_seconds(stage, 5, 10, OUTCOME_SERVED);
 	stage_stamp(stage, STAMP_RESTORED);
@@ -295,7 +295,7 @@ static void a_drain_without_objectives_needs_its_clients_to_leave(void **state)
 
 static void other_faults_time_only_reconnecting_clients(void **state)
 {
-	leave_slowly(*state, DRILL_ORIGIN_ERRORS, OUTCOME_SERVER_ERROR, 2);
+	leave_slowly(*state, FAULT_ORIGIN_ERRORS, OUTCOME_SERVER_ERROR, 2);
 	assert_verdict(*state, "pass", "");
 }
 
