@@ -34,15 +34,7 @@ struct gather {
 
 bool gather_list_has(struct span list, struct span name)
 {
-	struct span item;
-
-	if (!list.len)
-		return true;
-	while (span_cut(&list, ',', &item)) {
-		if (span_eq(item, name))
-			return true;
-	}
-	return false;
+	return !list.len || span_list_has(list, name);
 }
 
 double gather_amount(const json_t *number)

@@ -254,7 +254,8 @@ def test_an_edge_lists_what_expires_on_a_gtm(site):
     identity, dns = pathlib.Path(gtm.config["cluster"]["identity"]), gtm.config["dns"]
     dns["tls"] = {"listen": [f"127.0.0.1:{free_port()}"], **certificate(folder, "ns.test", -90, 5)}
     zone = "$TTL 60\n@ SOA ns.example. h 1 1 600 {} 60\n@ NS ns.example.\n"
-    (folder / "signed").write_text(zone.format(9000) + f"@ RRSIG SOA 13 2 60 {day(3):%Y%m%d%H%M%S} {day(-27):%Y%m%d%H%M%S} 1 signed.test. AAAA\n")
+    (folder / "signed").write_text(zone.format(9000) + "".join(
+        f"@ RRSIG {kind} 13 2 60 {day(3):%Y%m%d%H%M%S} {day(-27):%Y%m%d%H%M%S} 1 signed.test. AAAA\n" for kind in ("SOA", "NS")))
     (folder / "late").write_text(zone.format(100000))
     os.utime(folder / "late", (time.time() - 80000,) * 2)
     dns["zones"] += [{"name": "signed.test", "file": str(folder / "signed")}] + [

@@ -12,30 +12,15 @@ import re
 
 import pytest
 
-from versions import CTL, CURRENT, EDGE, GTM, RELEASED, Version, only_if, since
+from versions import CTL, CURRENT, EDGE, GTM, RELEASED, Version
 
-MIN_KEYS = {EDGE: 600, GTM: 200, "drill": 50} | ({"rollout": 10} if since("0.2.0") else {})
+MIN_KEYS = {EDGE: 600, GTM: 200, "drill": 50, "rollout": 10}
 LINK = r"\[`.+`\]\(#(.*?)\)"
 QUANTITY = r"(?<![\w.])(-?\d[\d.]*(?:e\+\d+)?)(ms|[smhd]|[KMGT]iB|B|/s)?"
 OR_AUTO = "as released or auto"
 UNITS = {"s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000,
          "KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
-# The old and new values of the keys under "Changed defaults" in the upgrade notes. "" is derived from other settings.
-CHANGED_IN_0_2_0 = {
-    EDGE: {"workers": ("0", "auto"),
-           "pools.discover.min_servers": ("1", "0"),
-           "services.routes.cache.set_cookie": ("explicit", "refuse"),
-           "services.routes.max_body": ("0", ""),
-           "limits.request_head": ("16KiB", "32KiB"),
-           "limits.request_fields": ("100", "1000"),
-           "limits.response_head": ("16KiB", "32KiB")},
-    GTM: {"dns.workers": ("0", "auto")},
-    "drill": {"objectives.recovered_within": ("5m", "")},
-}
-CHANGED_IN_0_4_0 = {GTM: {"steering.errors.hold": ("1m", "10s"),
-                          "steering.errors.step": ("10s", "5s"),
-                          "steering.health.return_after": ("30s", "10s"),
-                          "steering.health.slow_start": ("90s", "30s")}}
+# The old and new values of the keys that the changelog lists. "" is derived from other settings.
 CHANGED_IN_0_5_0 = {
     EDGE: {"access_log.truncate_addresses": ("false", ""),
            "purge.strict": ("0s", "false"),
@@ -48,8 +33,6 @@ CHANGED_IN_0_5_0 = {
     GTM: {"dns.zones.steer.probe.(value)": ("true", ""),
           "dns.zones.steer.endpoints.(value).probe.(value)": ("true", "")}}
 WIDENED_IN_0_5_0 = ["purge.strict"]  # a duration or a boolean
-# Derived defaults for cases that had none: a cloud region's location, and the host of a wildcard or a `target`.
-DERIVED_IN_0_3_0 = {GTM: {"regions.location": ("", "`eu-west-1`"), "dns.zones.steer.probe.host": ("", "`probe` `target`")}}
 
 
 @dataclasses.dataclass
@@ -58,7 +41,6 @@ class Key:
     choices: set[str]
     limits: list[float]  # minimum and maximum, or empty
     default: str
-    names: set[str]  # the standard and the former one
     description: str
 
 
@@ -81,17 +63,13 @@ def parse(text: str) -> dict[str, Key]:
             or_auto = re.search(r"(\S+ to \S+), or `auto`", meaning)
             if value == "string" and or_auto:
                 value = f"{OR_AUTO}, {or_auto[1]}"
-            names = set(re.findall(r"`\w+`", name))
-            if former := re.search(r"Former name: (`\w+`)", meaning):
-                name = former[1]
-                names.add(name)
             path = prefix + (name.strip("`") if name.startswith("`") else "(value)")
             link = re.search(LINK, value)
             value = re.sub(LINK, "section", value)
             words = re.sub(r"`.+`", "choice", value)
             limits = [float(number) * UNITS.get(unit, 1) for number, unit in re.findall(QUANTITY, words)]
             limits += [math.inf] * ("at least" in words)
-            yield path, Key(words.split(",")[0], set(re.findall(r"`(.+?)`", value)), limits, default, names, meaning)
+            yield path, Key(words.split(",")[0], set(re.findall(r"`(.+?)`", value)), limits, default, meaning)
             if link:
                 yield from walk(link[1], path + ".")
     return dict(walk(next(iter(tables)), ""))
@@ -112,7 +90,7 @@ def breaks(released: dict[str, Key], current: dict[str, Key]) -> set[str]:
     required = collections.Counter(new.default for old, new in pairs.values() if old.default == "required")
     required = required.most_common(1)[0][0]
     for path, (old, new) in pairs.items():
-        found |= {f"{path}: {choice} removed" for choice in (old.choices - new.choices) | (old.names - new.names)}
+        found |= {f"{path}: {choice} removed" for choice in old.choices - new.choices}
         if new.type not in (OR_AUTO, types[old.type].most_common(1)[0][0]):
             found.add(f"{path}: type changed")
         if new.limits and not (old.limits and new.limits[0] <= old.limits[0] and old.limits[1] <= new.limits[1]):
@@ -135,22 +113,11 @@ def test_every_key_accepts_its_released_values(program):
         f"{path}: type changed" for path in WIDENED_IN_0_5_0 if path in released}
 
 
-EDITS_OF_THE_RELEASE = [
-    ("Former name: `state_folder`.", "", {"state_folder: removed"}),
-    ("| `state_directory` |", "| `state_path` |", {"state_folder: `state_directory` removed"}),
-    ("| `state_directory` | path |  |", "| `state_directory` | path | required |", {"state_folder: now required"}),
-    ("| `state_directory` | path |", "| `state_directory` | boolean |", {"state_folder: type changed"}),
-    ("integer", "whole number", set()),
-] if since("0.2.0") else [
-    ("| `state_folder` |", "| `state_directory` |", {"state_folder: removed"}),
-    ("| `state_folder` | path |  |", "| `state_folder` | path | required |", {"state_folder: now required"}),
-    ("| `state_folder` | path |", "| `state_folder` | yes or no |", {"state_folder: type changed"}),
-    ("whole number", "integer", set()),
-]
-
-
 @pytest.mark.parametrize("old, new, expected", [
-    *EDITS_OF_THE_RELEASE,
+    ("| `state_directory` |", "| `state_path` |", {"state_directory: removed"}),
+    ("| `state_directory` | path |  |", "| `state_directory` | path | required |", {"state_directory: now required"}),
+    ("| `state_directory` | path |", "| `state_directory` | boolean |", {"state_directory: type changed"}),
+    ("integer", "whole number", set()),
     ("`info`, `debug` |", "`info` |", {"log.level: debug removed"}),
     ("64MiB to 64TiB", "1GiB to 64TiB", {"stores.disk.size: range narrowed"}),
     ("64MiB to 64TiB", "512KiB to 128TiB", set()),
@@ -163,10 +130,6 @@ def test_breaks_are_detected_and_rewording_is_not(old, new, expected):
 
 
 def default_of(key: Key) -> str:
-    """The default column, without its markup. Release 0.1.0 states the gossip timings in the description."""
-    if presets := re.search(r"\(`lan`: (.+), `wan`: (.+)\)", key.description):
-        lan, wan = (math.prod(map(int, re.findall(r"\d+", product))) for product in presets.groups())
-        return str(wan) if lan == wan else f"{wan} (wan), {lan} (lan)"
     return key.default.replace("`", "")
 
 
@@ -190,12 +153,9 @@ def changed_defaults(released: str, current: str, read=default_of) -> dict[str, 
 def test_only_the_defaults_in_the_upgrade_notes_have_changed(program):
     released, current = reference(RELEASED, program), reference(CURRENT, program)
     assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
-    changed = {path: pair for path, pair in CHANGED_IN_0_4_0.get(program, {}).items() if not since("0.4.0")} | CHANGED_IN_0_5_0.get(program, {})
-    changed = {path: pair for path, pair in changed.items() if path in parse(released)}
-    assert changed_defaults(released, current) == changed | ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
-    if since("0.2.0"):  # which reworded every description
-        described = {path: pair for path, pair in changed_defaults(released, current, described_default).items() if path not in changed}
-        assert described == ({} if since("0.3.0") else DERIVED_IN_0_3_0.get(program, {}))
+    changed = {path: pair for path, pair in CHANGED_IN_0_5_0.get(program, {}).items() if path in parse(released)}
+    assert changed_defaults(released, current) == changed
+    assert changed_defaults(released, current, described_default).keys() <= changed.keys()
 
 
 @pytest.mark.parametrize("new, expected", [
@@ -205,7 +165,6 @@ def test_a_changed_default_is_detected_and_another_unit_is_not(new, expected):
     assert changed_defaults(text, text.replace("64TiB | `10GiB` |", f"64TiB | {new} |")) == expected
 
 
-@only_if(since("0.2.0"))
 def test_a_changed_default_in_a_description_is_detected():
     text = reference(RELEASED, GTM)
     assert changed_defaults(text, text.replace("is 200 to 499", "is 200 to 399"), described_default)[

@@ -62,10 +62,13 @@ class Version:
         return member
 
     def write_config(self, member: Program) -> None:
-        """Release 0.1.0 knows only the former key names."""
         Program.write_config(member)
-        if self is RELEASED:
-            member.path.write_text(re.sub(r"\w+(?=:)", lambda key: FORMER_KEYS.get(key[0], key[0]), member.path.read_text()))
+        member.path.write_text(self.with_its_keys(member.path.read_text()))
+
+    def with_its_keys(self, text: str) -> str:
+        """Release 0.1.0 knows only the former key names."""
+        names = FORMER_KEYS if self is RELEASED and RELEASE == "0.1.0" else {}
+        return re.sub(r"\w+(?=:)", lambda key: names.get(key[0], key[0]), text)
 
     def start(self, member: Program) -> Program:
         member.write_config()
@@ -141,13 +144,13 @@ class ReleasedCluster(Cluster):
     def run_drill(self, version: Version) -> dict:
         """Runs the shortest possible drill and returns its report."""
         gtm, file = self.gtms["gtm-1"], self.folder / "drill.yaml"
-        file.write_text(yaml.safe_dump({
+        file.write_text(version.with_its_keys(yaml.safe_dump({
             "name": "brownout", "owner": "ana", "hypothesis": "Clients are served.", "baseline": "2s", "duration": "1s",
             "target": {"region": "eu-west"}, "fault": {"kind": "brownout", "latency": "10ms"},
             "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "observer_timeout": "1m"},
             "objectives": {"availability": 50},
             "clients": {"url": f"http://{WWW}:{self.ports.http}/", "resolvers": [self.dns(gtm.name)], "timeout": "10s"},
-            "observers": [{"name": "dublin", "subnet": CLIENTS["eu-west"], "clients": 3, "member": gtm.name}]}))
+            "observers": [{"name": "dublin", "subnet": CLIENTS["eu-west"], "clients": 3, "member": gtm.name}]})))
         until(lambda: version.ctl(gtm, "drill", "plan", file), "the pre-checks pass", pause_s=0.3)
         return version.json(gtm, "drill", "run", file, "--out", self.folder / "reports")
 
