@@ -240,10 +240,10 @@ int process_sockets(const struct process_section *section, struct sock_registry 
 	if (r < 0)
 		return err_pass(r);
 	sock_set_owner(*ret_socks, user.uid);
-	if (section->takeover)
-		r = sock_inherit(*ret_socks, section->takeover, ret_successor);
+	if (section->upgrade_socket)
+		r = sock_inherit(*ret_socks, section->upgrade_socket, ret_successor);
 	if (r < 0)
-		LOG_ERROR("takeover.failed", kv_str("path", section->takeover), kv_err(r));
+		LOG_ERROR("takeover.failed", kv_str("path", section->upgrade_socket), kv_err(r));
 	return err_pass(r < 0 ? r : sock_activation_adopt(*ret_socks));
 }
 

@@ -7,10 +7,10 @@
 #include "core/conf/conf.h"
 
 struct process_section {
-	const char *user;     /* to switch to after binding the sockets; NULL: unchanged */
-	const char *pid_file; /* NULL: none */
-	const char *takeover; /* the Unix socket for binary upgrades; NULL: none */
-	int sandbox;          /* enum sandbox_mode */
+	const char *user;           /* to switch to after binding the sockets; NULL: unchanged */
+	const char *pid_file;       /* NULL: none */
+	const char *upgrade_socket; /* the Unix socket for binary upgrades; NULL: none */
+	int sandbox;                /* enum sandbox_mode */
 	bool core_dumps;
 	bool watch; /* reloads when the file changes */
 };

@@ -147,7 +147,7 @@ static enum process_exit upgrade_running_process(const struct conf *conf, const 
 		if (json_array_size(json_object_get(applied.json, "restart_needed")) == 0)
 			return PROCESS_EXIT_OK;
 	}
-	if (!process->takeover)
+	if (!process->upgrade_socket)
 		return upgrade_fail(path,
 				    "the change needs a new process, and process.upgrade_socket is "
 				    "not set; restart the process");

@@ -45,7 +45,7 @@ struct feature {
 	void (*view_changed)(void *state);
 	/* Before the new process of a binary upgrade gets the sockets. Ordinary state needs no
 	 * hook: see core/state/saved_state.h. */
-	void (*save)(void *state);
+	void (*upgrade_begins)(void *state);
 	/* At shutdown or after a binary upgrade, while the cluster and the admin API are still
 	 * open. It cancels its RPCs and completes its deferred responses. */
 	void (*close)(void *state);

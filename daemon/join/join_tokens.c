@@ -400,17 +400,6 @@ static json_t *seeds_json(const struct view *view)
 	return seeds;
 }
 
-static bool regions_contain(const char *regions, const char *region)
-{
-	struct span rest = span_str(regions), one;
-
-	while (span_cut(&rest, ',', &one)) {
-		if (span_eq(one, span_str(region)))
-			return true;
-	}
-	return false;
-}
-
 /* A dead member's name is free for its replacement, but an edge never takes a GTM's name. */
 static bool name_is_taken(const struct view *view, const struct certificate *wanted)
 {
@@ -445,7 +434,7 @@ static int read_enrolment(const struct view *view, json_t *body, const struct to
 			 scope->role);
 		return 403;
 	}
-	if (!regions_contain(scope->regions, region)) {
+	if (!span_list_has(span_str(scope->regions), span_str(region))) {
 		snprintf(reterr, IDENTITY_ERROR_MAX,
 			 "the token is only for the regions %.400s; name one with --region",
 			 scope->regions);

@@ -47,11 +47,11 @@ void features_view_changed(struct features *features)
 	}
 }
 
-void features_save(struct features *features)
+void features_upgrade_begins(struct features *features)
 {
 	for (size_t i = 0; all_features[i]; i++) {
-		if (features->states[i] && all_features[i]->save)
-			all_features[i]->save(features->states[i]);
+		if (features->states[i] && all_features[i]->upgrade_begins)
+			all_features[i]->upgrade_begins(features->states[i]);
 	}
 }
 

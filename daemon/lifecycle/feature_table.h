@@ -17,5 +17,5 @@ struct features {
 int features_open(struct features *features);
 int features_joined(struct features *features);
 void features_view_changed(struct features *features);
-void features_save(struct features *features);
+void features_upgrade_begins(struct features *features);
 void features_close(struct features *features); /* a second call does nothing */

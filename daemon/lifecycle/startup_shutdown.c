@@ -189,7 +189,7 @@ static void on_upgrade_begins(void *arg)
 {
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
-	features_save(&daemon->features);
+	features_upgrade_begins(&daemon->features);
 	saved_states_flush();
 	if (daemon->ops->upgrade_begins)
 		daemon->ops->upgrade_begins(daemon->arg);
@@ -254,7 +254,7 @@ int daemon_join_cluster(struct daemon *daemon, struct cluster_start start)
 
 static int start_serving(struct daemon *daemon)
 {
-	const char *offer_path = daemon->conf.process->takeover;
+	const char *offer_path = daemon->conf.process->upgrade_socket;
 
 	MUST(daemon->phase == DAEMON_STARTING);
 	int r = daemon->ops->start(daemon->arg);
@@ -364,7 +364,7 @@ static int init_process(struct daemon *daemon)
 	state_dir_set(STATE_DIR_AWAITED);
 	saved_states_start(daemon->start.loop, daemon->conf.state_dir,
 			   daemon->conf.cluster ? daemon->conf.cluster->identity : NULL,
-			   daemon->conf.process->takeover);
+			   daemon->conf.process->upgrade_socket);
 	process_raise_fd_limit();
 	daemon->gauges = (struct metric_source){ .fn = ops->gauges, .arg = daemon->arg };
 	metric_source_add(&daemon->gauges);

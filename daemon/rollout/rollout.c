@@ -282,11 +282,11 @@ static int rollout_joined(void *arg)
 	return 0;
 }
 
-static void rollout_save(void *arg)
+static void rollout_upgrade_begins(void *arg)
 {
 	struct rollout *rollout = arg;
 
-	if (!rollout->is_joined || state_dir_phase() != STATE_DIR_OFFERED)
+	if (!rollout->is_joined)
 		return;
 	if (handover_revoke(rollout) && rollout->coordinator)
 		coordinator_prepare_upgrade(rollout->coordinator);
@@ -369,6 +369,6 @@ const struct feature rollout_feature = {
 	.open = rollout_open,
 	.joined = rollout_joined,
 	.view_changed = on_rollout_event,
-	.save = rollout_save,
+	.upgrade_begins = rollout_upgrade_begins,
 	.close = rollout_close,
 };

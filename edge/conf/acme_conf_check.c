@@ -65,13 +65,14 @@ enum { MAX_NAME_BYTES = 100, DEFAULT_SETTLE_MS = 10000 };
 static const char *acme_file_path(struct conf *conf, const struct edge_conf *edge, const char *name,
 				  const char *suffix)
 {
-	size_t size = strlen(edge->state_folder) + sizeof("/acme/") + strlen(name) + strlen(suffix);
+	size_t size =
+		strlen(edge->state_directory) + sizeof("/acme/") + strlen(name) + strlen(suffix);
 	char *path = conf_alloc(conf, size);
 
 	if (path)
-		snprintf(path, size, "%s/acme/%s%s", edge->state_folder, name, suffix);
+		snprintf(path, size, "%s/acme/%s%s", edge->state_directory, name, suffix);
 	else
-		conf_error(conf, &edge->state_folder, "out of memory");
+		conf_error(conf, &edge->state_directory, "out of memory");
 	return path;
 }
 
@@ -271,7 +272,7 @@ void acme_check(struct conf *conf, const struct edge_conf *edge)
 	external_account_check(conf, &acme->external_account);
 	acme_profile_check(conf, &acme->profile);
 	acme_durations_check(conf, edge);
-	if (!edge->state_folder) {
+	if (!edge->state_directory) {
 		conf_error(conf, &acme->certificates,
 			   "ACME certificates are stored on disk: set \"state_directory\"");
 		return;

@@ -156,7 +156,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "OpenTelemetry tracing of requests. Without this section, `traceparent` is forwarded like any other header."),
 	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that maps client addresses to countries."),
 	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "The DNS resolver for the host names of origins."),
-	{ .name = "state_directory", .type = CONF_TYPE_PATH, CONF_AT(struct edge_conf, state_folder), .help = "Directory for state that survives a restart: ACME certificates, discovered origins, their resolved addresses, usual response times, and saved runtime changes. A change needs a restart." },
+	CONF_PATH   (struct edge_conf, state_directory, CONF_OPTIONAL, CONF_NO_INITIAL, "Directory for state that survives a restart: ACME certificates, discovered origins, their resolved addresses, usual response times, and saved runtime changes. A change needs a restart."),
 	CONF_LAYER_KEYS(struct edge_conf),
 	CONF_END
 };

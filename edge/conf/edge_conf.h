@@ -160,7 +160,7 @@ struct edge_conf {
 	struct resolver_section resolver;
 	struct geography_conf geography;
 	struct conf_layer_keys layers;
-	const char *state_folder; /* may be NULL */
+	const char *state_directory; /* may be NULL */
 };
 
 extern const struct conf_section edge_section;

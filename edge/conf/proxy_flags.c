@@ -420,13 +420,13 @@ bool state_directory_create(const struct conf *conf, struct buf *error)
 	struct process_user user;
 
 	/* The start reports an unknown user. */
-	if (!edge->state_folder || privileges_user_find(edge->process.user, &user) < 0)
+	if (!edge->state_directory || privileges_user_find(edge->process.user, &user) < 0)
 		return true;
-	int r = make_owned_directory(edge->state_folder, &user);
+	int r = make_owned_directory(edge->state_directory, &user);
 	if (r < 0)
 		buf_printf(error,
 			   "cannot use the state directory %s: %s; set --state-directory to a "
 			   "directory that %s owns",
-			   edge->state_folder, err_text(r), user.name ? user.name : "this user");
+			   edge->state_directory, err_text(r), user.name ? user.name : "this user");
 	return r == 0;
 }

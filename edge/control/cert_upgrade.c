@@ -17,7 +17,7 @@ enum { MAX_FILE_BYTES = 64 << 20, ID_BYTES = 17 };
 static void cert_upgrade_path(const struct edge_env *env, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.certificates",
-		 env->initial->edge->process.takeover);
+		 env->initial->edge->process.upgrade_socket);
 }
 
 /* An object from the ID of each valid, or else each invalid, certificate to one of its names. */

@@ -105,7 +105,7 @@ static struct daemon *edge_create(const struct program_start *start)
 		.admin = &edge->admin,
 		.process = &edge->process,
 		.cluster = edge->cluster.set ? &edge->cluster.conf : NULL,
-		.state_dir = edge->state_folder,
+		.state_dir = edge->state_directory,
 		.n_workers = edge->workers,
 	};
 	return &control->daemon;

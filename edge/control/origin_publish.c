@@ -101,7 +101,7 @@ int edge_stage_origins(struct edge_control *control, const struct edge_config *c
 		.stats = control->stats,
 		.edits = control->edits,
 		.zone = config->edge->node.zone,
-		.state_dir = config->edge->state_folder,
+		.state_dir = config->edge->state_directory,
 		.readers = control->readers,
 		.secret = span_of(control->secret, sizeof(control->secret)),
 		.before = control->env.origins,

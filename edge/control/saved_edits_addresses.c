@@ -94,7 +94,7 @@ void edge_save_addresses(struct edge_control *control)
 static void upgrade_origins_path(const struct edge_control *control, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.origins",
-		 control->env.initial->edge->process.takeover);
+		 control->env.initial->edge->process.upgrade_socket);
 }
 
 void edge_save_for_successor(const struct edge_control *control)
@@ -218,9 +218,9 @@ int edge_load_sticky_key(struct edge_control *control, const struct edge_conf *e
 	if (control->has_secret || !needs_sticky_key(edge))
 		return 0;
 	bool has_key = read_cluster_sticky_key(edge, &key) ||
-		       (edge->state_folder && read_saved_sticky_key(&key)) ||
+		       (edge->state_directory && read_saved_sticky_key(&key)) ||
 		       read_machine_id(&key) ||
-		       (!edge->state_folder && read_saved_sticky_key(&key));
+		       (!edge->state_directory && read_saved_sticky_key(&key));
 	int r = has_key ? crypto_sha256(buf_span(&key), control->secret)
 			: crypto_random(control->secret, sizeof(control->secret));
 	control->has_secret = r == 0;

@@ -485,7 +485,7 @@ static const struct state_file horizon_file = {
 static void horizon_file_path(const struct cluster_purge *purges, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.horizon",
-		 purges->env->initial->edge->process.takeover);
+		 purges->env->initial->edge->process.upgrade_socket);
 }
 
 const struct purge_sources *cluster_purge_hand_over(const struct cluster_purge *purges)

@@ -102,12 +102,14 @@ static const char *tags_text(const struct key_tags *tags, char text[TAGS_TEXT])
 /* False: this GTM has no place for state. */
 static bool signed_list_path(const struct gtm_conf *gtm, char path[SMALL_FILE_PATH_MAX])
 {
-	const char *directory = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
+	const char *directory =
+		gtm->state_directory ? gtm->state_directory : gtm->cluster.conf.identity;
 
 	if (directory)
 		return small_file_path(directory, "signed-zones", path) == 0;
-	return gtm->process.takeover && snprintf(path, SMALL_FILE_PATH_MAX, "%s.signed-zones",
-						 gtm->process.takeover) < SMALL_FILE_PATH_MAX;
+	return gtm->process.upgrade_socket &&
+	       snprintf(path, SMALL_FILE_PATH_MAX, "%s.signed-zones", gtm->process.upgrade_socket) <
+		       SMALL_FILE_PATH_MAX;
 }
 
 static int read_signed_list(const char *path, struct buf *list)
@@ -243,11 +245,12 @@ json_t *signed_zones_ksks(const struct gtm_conf *gtm)
 /* Release 0.1.0 writes no list. Its stored signatures may be of any age, so they only warn. */
 static void check_stored_signatures(const struct gtm_config *config)
 {
-	for (size_t i = 0; config->gtm->state_folder && i < zone_set_n_zones(config->zones); i++) {
+	for (size_t i = 0; config->gtm->state_directory && i < zone_set_n_zones(config->zones);
+	     i++) {
 		struct span name = zone_name(zone_set_at(config->zones, i));
 		const struct gtm_zone_conf *zone = find_unsigned(config, name);
 		struct sig_store *store =
-			zone ? sig_store_load(config->gtm->state_folder, name) : NULL;
+			zone ? sig_store_load(config->gtm->state_directory, name) : NULL;
 
 		if (store)
 			conf_warn(config->conf, &zone->name,

@@ -31,7 +31,7 @@ static int new_zone_journal(const struct gtm_conf *gtm, struct span apex,
 			    struct dynamic_journal **ret_journal)
 {
 	char dir[SMALL_FILE_PATH_MAX];
-	int r = small_file_path(gtm->state_folder, "updates", dir);
+	int r = small_file_path(gtm->state_directory, "updates", dir);
 
 	return err_pass(r < 0 ? r : dynamic_journal_new(dir, apex, ret_journal));
 }
@@ -72,7 +72,7 @@ static struct dynamic_records *load_unused_records(const struct gtm_conf *gtm, s
 	struct dynamic_records *records = NULL;
 	struct dynamic_journal *journal = NULL;
 
-	if (gtm->state_folder && new_zone_journal(gtm, apex, &journal) == 0)
+	if (gtm->state_directory && new_zone_journal(gtm, apex, &journal) == 0)
 		(void)dynamic_journal_load(journal, &records);
 	dynamic_journal_free(journal);
 	return records;
@@ -111,7 +111,7 @@ void dynamic_zone_check_unused(struct conf *conf, const struct gtm_conf *gtm,
 	const struct span apex = span_of(name, zone_name_from_text(zone->name, name));
 	struct dynamic_journal *journal;
 
-	if (!gtm->state_folder || new_zone_journal(gtm, apex, &journal) < 0)
+	if (!gtm->state_directory || new_zone_journal(gtm, apex, &journal) < 0)
 		return;
 	if (access(dynamic_journal_path(journal), F_OK) == 0)
 		conf_warn(

@@ -47,7 +47,7 @@ static void check_manual_name(struct conf *conf, const struct gtm_conf *gtm,
 		conf_error(
 			conf, &from->overrides,
 			"`failback: manual` sends all clients to one region: remove `overrides`");
-	if (!gtm->cluster.set && !gtm->state_folder)
+	if (!gtm->cluster.set && !gtm->state_directory)
 		conf_error(conf, &from->failback,
 			   "`failback: manual` must keep the active region across restarts: set "
 			   "`state_directory`");

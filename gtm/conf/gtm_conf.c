@@ -358,7 +358,7 @@ static const struct conf_key gtm_keys[] = {
 	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "The fallback addresses of steered names, keyed by name."),
 	CONF_SECTION(struct gtm_conf, geography, &gtm_geography_section, CONF_OPTIONAL, "The GeoIP database that locates clients."),
 	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "The settings for failover, failback, spillover, error steering and latency measurement."),
-	{ .name = "state_directory", .type = CONF_TYPE_PATH, CONF_AT(struct gtm_conf, state_folder), .help = "The directory for state that survives a restart: DNSSEC keys and signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart." },
+	CONF_PATH   (struct gtm_conf, state_directory, CONF_OPTIONAL, CONF_NO_INITIAL, "The directory for state that survives a restart: DNSSEC keys and signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart."),
 	CONF_LAYER_KEYS(struct gtm_conf),
 	CONF_END
 };

@@ -212,7 +212,7 @@ struct gtm_conf {
 	const char *asn_database; /* a key of `geography` that edges lack; NULL: none */
 	struct steer_rules steering;
 	struct conf_layer_keys layers;
-	const char *state_folder; /* NULL: none */
+	const char *state_directory; /* NULL: none */
 };
 
 extern const struct conf_section gtm_section;

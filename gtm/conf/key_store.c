@@ -31,7 +31,7 @@ static const struct state_file set_file = {
 
 const char *key_store_state(const struct gtm_conf *gtm)
 {
-	return gtm->state_folder ?: gtm->cluster.conf.identity;
+	return gtm->state_directory ?: gtm->cluster.conf.identity;
 }
 
 static const char *store_entry_name(const char *zone, const char *suffix,

@@ -75,9 +75,10 @@ static void load_old_signatures(const struct gtm_config *config, const char *zon
 	uint8_t name[ZONE_MAX_NAME];
 
 	signing->signer.ret_n_made = &signing->n_made;
-	if (!signing->signer.old && config->gtm->state_folder)
-		signing->signer.store = sig_store_load(
-			config->gtm->state_folder, span_of(name, zone_name_from_text(zone, name)));
+	if (!signing->signer.old && config->gtm->state_directory)
+		signing->signer.store =
+			sig_store_load(config->gtm->state_directory,
+				       span_of(name, zone_name_from_text(zone, name)));
 }
 
 static void drop_old_signatures(struct gtm_signing *signing)
@@ -118,7 +119,7 @@ static int load_zone_records(struct gtm_config *config, size_t i,
 		return err_pass(transferred_zone_load(config->gtm, i, file, zone_errors, ret_zone));
 	if (!zone->update.set)
 		dynamic_zone_check_unused(config->conf, config->gtm, zone);
-	if (!zone->update.set || !config->gtm->state_folder) /* the latter is reported */
+	if (!zone->update.set || !config->gtm->state_directory) /* the latter is reported */
 		return err_pass(zone_load(file, zone_errors, ret_zone));
 	const struct zone *old = find_served_zone(served, zone->name);
 	const struct dynamic_zone_source source = {

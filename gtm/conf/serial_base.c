@@ -86,7 +86,7 @@ static json_t *read_saved_serials(const char *path)
 
 const char *serial_base_directory(const struct gtm_conf *gtm)
 {
-	return gtm->state_folder ?: gtm->cluster.conf.identity;
+	return gtm->state_directory ?: gtm->cluster.conf.identity;
 }
 
 json_t *serial_base_load(const struct gtm_conf *gtm)

@@ -277,7 +277,7 @@ static void check_update_zone(const struct update_reader *reader)
 		conf_error(reader->conf, &zone->update,
 			   "a zone with `primaries` is changed by its primary: send updates there, "
 			   "and remove `update`");
-	if (!reader->gtm->state_folder)
+	if (!reader->gtm->state_directory)
 		conf_error(reader->conf, &zone->update,
 			   "dynamic updates need a directory for their journal: set "
 			   "`state_directory`");

@@ -81,7 +81,7 @@ static const char *check_override_lasts(const struct gtm_control *control,
 {
 	const struct gtm_conf *gtm = control->initial->gtm;
 
-	if (override->kind == OVERRIDE_CLEAR || gtm->state_folder || gtm->cluster.set)
+	if (override->kind == OVERRIDE_CLEAR || gtm->state_directory || gtm->cluster.set)
 		return NULL;
 	return "nothing was changed, because this GTM could not keep it across a restart: set "
 	       "`state_directory`, and restart the GTM";

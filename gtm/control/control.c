@@ -46,7 +46,7 @@ static struct daemon *gtm_create(const struct program_start *start)
 		.admin = &gtm->admin,
 		.process = &gtm->process,
 		.cluster = gtm->cluster.set ? &gtm->cluster.conf : NULL,
-		.state_dir = gtm->state_folder,
+		.state_dir = gtm->state_directory,
 		.n_workers = gtm->dns.workers,
 	};
 	return &control->daemon;

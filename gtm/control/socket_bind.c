@@ -58,7 +58,7 @@ int gtm_bind_sockets(const struct daemon *daemon, const struct gtm_config *confi
 int gtm_bind_handover(const struct daemon *daemon, const char *purpose, const char *suffix,
 		      int *ret_fd)
 {
-	const char *upgrade_path = daemon->conf.process->takeover;
+	const char *upgrade_path = daemon->conf.process->upgrade_socket;
 	struct sock_request wish = { .purpose = purpose, .type = SOCK_TYPE_DATAGRAM };
 	char text[ADDR_TEXT_MAX];
 	struct addr bound;

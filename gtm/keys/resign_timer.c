@@ -101,13 +101,13 @@ static void save_signatures(const struct resign_pass *pass, size_t i)
 {
 	const struct zone *zone = pass->updated[i];
 
-	if (!pass->config->gtm->state_folder)
+	if (!pass->config->gtm->state_directory)
 		return;
 	if (!zone && pass->is_first)
 		zone = zone_set_at(pass->zones, i);
 	const struct gtm_signing *signing = zone ? gtm_signing_of(zone) : NULL;
 	if (signing && (pass->updated[i] || signing->n_made))
-		sig_store_save(pass->config->gtm->state_folder, zone, &signing->keys.keys);
+		sig_store_save(pass->config->gtm->state_directory, zone, &signing->keys.keys);
 }
 
 static int64_t scan_expiry_s(const struct resign_pass *pass, size_t i)

@@ -22,7 +22,7 @@ static const char *const marker_texts[] = {
 /* It is outside the journals' directory, so that it outlasts the loss of that. */
 static const char *gap_marker_path(const struct gtm_config *config, size_t i, char path[PATH_BYTES])
 {
-	snprintf(path, PATH_BYTES, "%s%s.expected", config->gtm->state_folder,
+	snprintf(path, PATH_BYTES, "%s%s.expected", config->gtm->state_directory,
 		 strrchr(dynamic_journal_path(config->dynamic[i]->store->journal), '/'));
 	return path;
 }

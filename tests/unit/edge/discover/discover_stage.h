@@ -14,7 +14,7 @@ struct discover_stage {
 	struct resolver *resolver;
 	struct discover_conf conf;
 	struct discover *discover;
-	const char *state_folder;
+	const char *state_directory;
 	unsigned n_changes;
 };
 
@@ -32,7 +32,7 @@ static inline void discover_stage_start(struct discover_stage *stage,
 					      .max_ttl_ms = 1000,
 					      .pool = "app",
 					      .conf = &stage->conf,
-					      .state_dir = stage->state_folder,
+					      .state_dir = stage->state_directory,
 					      .known = known,
 					      .n_known = n,
 					      .on_change = discover_stage_count,

@@ -40,7 +40,7 @@ static void next_process_begins_with_the_last_list(void **state)
 	(void)state;
 	for (unsigned life = 0; life < 2; life++) {
 		discover_stage_open(&stage, &away);
-		stage.state_folder = folder;
+		stage.state_directory = folder;
 		discover_stage_start(&stage, NULL, 0);
 		if (life == 0)
 			discover_publish(stage.discover, servers, 2);
