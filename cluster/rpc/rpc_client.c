@@ -6,6 +6,7 @@
 
 #include "cluster/rpc/rpc_priv.h"
 #include "core/base/error.h"
+#include "core/base/release.h"
 #include "core/tls/tls.h"
 
 enum { MAX_PENDING = 4096 };
@@ -89,6 +90,8 @@ static const char *rpc_route_request(const struct rpc *rpc, const struct rpc_req
 	}
 	if (!to || (message->forward_to && strlen(at) >= VIEW_NAME_MAX))
 		return "is not a known member";
+	if (to->is_too_old)
+		return "is refused, because its release is too old: " RELEASE_UPGRADE_PATH;
 	if (to->state == MEMBER_LEFT)
 		return "has left the cluster";
 	if (at[0] == '@' && !member_is_live(to->state))

@@ -235,8 +235,14 @@ int evict_survey(struct evict *evict)
 			survey_source(evict, member);
 	}
 	JSON_EACH (member, sources) {
-		if (evict_is_source(evict, member) && has_text(member, "kind", "gtm"))
+		if (!evict_is_source(evict, member))
+			continue;
+		if (has_text(member, "kind", "gtm"))
 			survey_tokens(evict, member);
+		/* A source that lacks the lists keeps revoked revisions, so it is the last resort.
+		 */
+		if (json_object_size(evict->histories) == 0)
+			survey_revisions(evict, member);
 	}
 	/* A list that names too little would revoke valid members and revisions. */
 	if (flag_at(json_object_get(evict->keys, member_id_text(&evict->self).at), "silent"))

@@ -76,14 +76,17 @@ static bool select_by_word(struct admin_request *request, const struct view *vie
 		hex_write(span_of(member->id.bytes, MEMBER_ID_BYTES), id);
 		if (!span_eq(word, span_str(member->name)) && !span_ieq(word, span_str(id)))
 			continue;
-		if (member_is_live(member->state)) {
+		if (member_is_live(member->state) || member->is_too_old) {
 			live = member;
 		} else {
 			select_forgotten(selection, member, id);
 			is_found |= i < view->n_members || !live;
 		}
 	}
-	if (!is_found && live)
+	if (!is_found && live && live->is_too_old)
+		admin_failf(request, 409, "%s is refused but still runs; stop or upgrade it",
+			    live->name);
+	else if (!is_found && live)
 		refuse_live_member(request, live);
 	else if (!is_found)
 		refuse_unknown_member(request, view, word);

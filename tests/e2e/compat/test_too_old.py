@@ -3,7 +3,7 @@
 import pytest
 
 from cluster import CLIENTS
-from versions import CURRENT, RELEASE, ReleasedCluster, stop
+from versions import CURRENT, RELEASE, ReleasedCluster, admin_json, stop
 from wait import until
 
 UPGRADE_PATH = "upgrade through 0.4.0"
@@ -27,6 +27,9 @@ def test_it_is_refused_until_it_is_upgraded(cluster):
         until(lambda: any(old.name in problem["text"] and UPGRADE_PATH in problem["text"]
                           for problem in CURRENT.json(member, "status")["problems"]), f"{member.name} reports it")
     until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "us-east", "the refused edge gets no clients")
+    assert UPGRADE_PATH in CURRENT.ctl(gtm, "drain", "edge", old.name, status=69)
+    assert not admin_json(old, "/drain")["draining"]
+    assert "stop or upgrade it" in CURRENT.ctl(gtm, "forget", old.name, status=1)
 
     stop(old)
     CURRENT.start(old)
