@@ -38,6 +38,7 @@ struct revision {
 	uint32_t timeout_ms;               /* for a member to fetch, check or load the bundle */
 	uint32_t tolerance_permille;       /* by how much a stage's error ratio may rise */
 	bool is_forced;                    /* errors and health cause no rollback */
+	bool keeps_files;                  /* only its secrets differ from its parent's */
 
 	/* Set by revision_open(). */
 	uint64_t id; /* the start of the SHA-256 of the signed body; never 0 */

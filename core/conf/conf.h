@@ -204,6 +204,9 @@ bool conf_is_set(const struct conf *conf, const void *value);
 void conf_print_errors(const struct conf *conf, struct buf *out);
 /* All warnings as "file:line:column: warning: text" lines; nothing when there are none. */
 void conf_print_warnings(const struct conf *conf, struct buf *out);
+/* The same for what a new revision could not have: the invalid entries and former key names of a
+ * stored one. */
+void conf_print_refused(const struct conf *conf, struct buf *out);
 /* Returns the nearest of `words` by edit distance, or NULL if none is close. It serves messages
  * such as "unknown pool 'ap': did you mean 'app'?" */
 const char *conf_nearest(const char *word, const char *const *words, size_t n_words);

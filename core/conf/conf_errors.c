@@ -137,9 +137,16 @@ void conf_print_errors(const struct conf *conf, struct buf *out)
 		   conf->errors.n == 1 ? "" : "s", conf->errors.more ? ", and more" : "");
 }
 
+void conf_print_refused(const struct conf *conf, struct buf *out)
+{
+	print_error_list(&conf->tolerated, "", out);
+	print_error_list(&conf->renamed, "", out);
+}
+
 void conf_print_warnings(const struct conf *conf, struct buf *out)
 {
 	print_error_list(&conf->tolerated, "warning: invalid entry: ", out);
+	print_error_list(&conf->renamed, "warning: ", out);
 	print_error_list(&conf->warnings, "warning: ", out);
 	if (conf->warnings.more || conf->tolerated.more)
 		buf_printf(out, "%s: warning: and more\n", conf->file);

@@ -240,7 +240,10 @@ static int migrate_key(struct composer *c, const struct conf_section *section, i
 
 	if (!key)
 		return index;
-	if (!conf_mark_is_stored(c->conf, node.start_mark))
+	if (conf_mark_is_stored(c->conf, node.start_mark))
+		conf_report(c->conf, &c->conf->renamed, conf_pos_at(node.start_mark), CONF_RENAMED,
+			    scalar_string(c, index), key->name);
+	else
 		compose_error(c, index, CONF_RENAMED, scalar_string(c, index), key->name);
 	node.data.scalar.value =
 		(yaml_char_t *)arena_copy_str(&c->conf->yaml.arena, span_str(key->name));

@@ -77,6 +77,7 @@ struct conf {
 	char *dir;                          /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings, tolerated;
+	struct conf_errors renamed; /* the former key names of a stored revision */
 	size_t n_tolerated;         /* see conf_tolerate.h */
 	const struct conf *running; /* borrowed during the checks; may be NULL */
 	struct conf_pos *positions; /* owned; inner after outer */

@@ -57,6 +57,7 @@ struct reload_attempt {
 	struct admin_deferred *deferred; /* NULL: no client waits */
 	bool is_revision;                /* from reload_revision() */
 	bool is_new_revision;            /* RELOAD_CHECK_NEW or RELOAD_CHECK_FORCED */
+	bool keeps_files;                /* as for reload_revision() */
 	bool is_forced;                  /* RELOAD_CHECK_FORCED */
 	bool must_load;                  /* RELOAD_APPLY */
 	bool has_revision;               /* false: the one that a start would use */
@@ -161,7 +162,7 @@ static int read_attempt_conf(const struct reload *reload, struct reload_attempt 
 		.is_sealed = attempt->is_remote,
 		.has_revision = attempt->has_revision,
 		.revision_dir = attempt->revision_dir[0] ? attempt->revision_dir : NULL,
-		.is_new_revision = attempt->is_new_revision,
+		.is_new_revision = attempt->is_new_revision && !attempt->keeps_files,
 	};
 	void *root;
 
@@ -607,7 +608,7 @@ void reload_request(struct reload *reload)
 }
 
 int reload_revision(struct reload *reload, const char *files_dir, enum reload_revision_mode mode,
-		    reload_done_fn fn, void *arg)
+		    bool keeps_files, reload_done_fn fn, void *arg)
 {
 	if (reload->phase == RELOAD_STOPPED)
 		return err_new(-ECANCELED);
@@ -619,6 +620,7 @@ int reload_revision(struct reload *reload, const char *files_dir, enum reload_re
 	attempt->must_load = mode == RELOAD_APPLY;
 	attempt->is_forced = mode == RELOAD_CHECK_FORCED;
 	attempt->is_new_revision = mode == RELOAD_CHECK_NEW || attempt->is_forced;
+	attempt->keeps_files = keeps_files;
 	attempt->done = fn;
 	attempt->done_arg = arg;
 	set_attempt_revision(attempt, true, files_dir);

@@ -75,9 +75,11 @@ enum reload_revision_mode {
 	RELOAD_CHECK_FILE,   /* a dry run of what a start would read; files_dir is ignored */
 };
 /* Queues a reload or dry run with the revision in files_dir (NULL: none). fn runs once in a later
- * iteration; with -ECANCELED from reload_stop(). Errors: -ENOMEM, -ECANCELED. */
+ * iteration; with -ECANCELED from reload_stop(). `keeps_files`: a new revision has the files of a
+ * stored one, so it may keep their invalid entries and former key names. Errors: -ENOMEM,
+ * -ECANCELED. */
 int reload_revision(struct reload *reload, const char *files_dir, enum reload_revision_mode mode,
-		    reload_done_fn fn, void *arg);
+		    bool keeps_files, reload_done_fn fn, void *arg);
 void reload_forget(struct reload *reload, void *arg); /* no callback with this arg runs any more */
 
 /* These describe the running configuration. Pointers are valid until the next successful reload. */

@@ -84,7 +84,9 @@ static void print_daemon_help(const struct program *program)
 	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
 	       "  --strict             With --check, also fail for an invalid entry of the\n"
 	       "                       stored revision, which would not prevent a start.\n"
-	       "  --list-invalid       With --check, print only those entries on standard output.\n"
+	       "  --list-invalid       With --check, print only those entries, and that "
+	       "revision's\n"
+	       "                       former key names, on standard output.\n"
 	       "  --reload             Reload the running process that uses FILE, and wait for\n"
 	       "                       the result. Starts a binary upgrade if one is needed.\n"
 	       "                       FILE must set admin.socket. SIGHUP reloads without it.\n"
@@ -290,10 +292,11 @@ static int read_startup_config(const struct program *program, const struct cli_o
 
 static void print_invalid_entries(const struct conf *conf)
 {
-	CLEANUP(json_drop) json_t *entries = conf_tolerate_list(conf);
+	CLEANUP(buf_fini) struct buf text;
 
-	JSON_EACH (entry, entries)
-		puts(json_string_value(entry));
+	buf_init(&text, MAX_TEXT_BYTES);
+	conf_print_refused(conf, &text);
+	fputs(buf_text(&text) ?: "", stdout);
 }
 
 /* For a configuration without errors. Returns the exit status. */

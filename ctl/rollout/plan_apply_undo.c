@@ -192,6 +192,7 @@ static void set_revision_policy(struct change *change)
 	revision->timeout_ms = (uint32_t)settings->timeout_ms;
 	revision->tolerance_permille = (uint32_t)(settings->tolerance * 10 + 0.5);
 	revision->is_forced = options->force;
+	revision->keeps_files = options->secret != NULL;
 	snprintf(revision->canary, sizeof(revision->canary), "%.63s", canary ? canary : "");
 	snprintf(revision->message, sizeof(revision->message), "%.199s",
 		 options->message ? options->message : "");

@@ -89,7 +89,7 @@ static const char *restart_take_step(struct restart_route *route, struct span st
 		restart_release(route, "the restart was cancelled", SPAN_LIT(""));
 	} else if (is_first ||
 		   (span_eq(step, SPAN_LIT("stop")) && route->state == RESTART_DRAINING)) {
-		if (reload_revision(route->daemon->reload, NULL, RELOAD_CHECK_FILE,
+		if (reload_revision(route->daemon->reload, NULL, RELOAD_CHECK_FILE, false,
 				    on_restart_checked, route) < 0)
 			return "out of memory";
 		restart_enter_state(route, is_first ? RESTART_CHECKING : RESTART_STOPPING);

@@ -330,7 +330,8 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 	int r = bundle_store_files_dir(rollout->env->state_dir, &subject->bundle, dir);
 	if (r == 0)
 		r = reload_revision(rollout->env->reload, subject->bundle.n_bytes ? dir : NULL,
-				    local->is_loading ? apply : check, fn, rollout);
+				    local->is_loading ? apply : check, subject->keeps_files, fn,
+				    rollout);
 	if (r < 0)
 		fn(&(struct reload_outcome){ .r = r }, rollout);
 }

@@ -93,6 +93,8 @@ def test_a_stored_revision_with_former_names_means_what_the_current_names_do(pro
     try:
         for name in r"\1", r"\2":
             (revision / f"{program}.yaml").write_text(PAIR.sub(name, TEXTS[program]))
+            listed = renames(run_tool(f"meridian-{program}", "--check", "--list-invalid", member.path))
+            assert listed == (set(PAIR.findall(TEXTS[program])) if name == r"\1" else set())
             member.start()
             shown.append(json.loads(config_tool(member, "show", "--json"))["config"])
             member.stop()

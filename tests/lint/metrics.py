@@ -132,7 +132,7 @@ def check_problem_kinds(alerts: set[str]) -> Iterator[str]:
     for name in alerts ^ set(re.findall(r"`(Meridian\w+)`", rows)):
         yield f"{name}: expected both an alert, and a row in {guide} with its kind of problem or the reason for none"
     listed = set(re.findall(r"`([a-z_]+)`", " ".join(re.findall(r"^\|(.*?)\|", rows, re.M)))) - {"critical", "warning", "info"}
-    use = r'(?:\bproblem_add\(|struct expiry expiry = |\{ RULE_|\[FAILURE_\w+\] = \{ )[^";]*"([a-z_]+)",'
+    use = r'(?:\bproblem_add(?:_scoped)?\(|struct expiry expiry = |\{ RULE_|\[FAILURE_\w+\] = \{ )[^";]*"([a-z_]+)",'
     for kind in listed ^ {kind for path in files("*.c") for kind in re.findall(use, path.read_text())}:
         yield f"{kind}: expected both a source that reports this kind of problem, and a row in {guide}"
 

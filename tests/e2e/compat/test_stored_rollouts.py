@@ -21,7 +21,8 @@ FORBIDDEN = 77
 # The edges and GTMs answer with the text that replaces MARK.
 FILES = {
     "rollout.yaml": "wait: 0s",
-    "edge.yaml": 'listeners: [{name: http, address: "${node.address}:8080"}]\ntimeouts: {drain_notice: 0s}',
+    "edge.yaml": 'listeners: [{name: http, address: "${node.address}:8080"}]\ntimeouts: {drain_notice: 0s}\n'
+                 "limits: {LIMIT: 16KiB}",
     "regions/eu-west/edge.yaml": "services: [{name: web, routes: [{respond: {body: MARK}}]}]",
     "gtm.yaml": 'dns: {listen: "${node.address}:5353", zones: [{name: example.test, file: zones/main}]}',
     "zones/main": "$TTL 60\n@ SOA ns hostmaster 1 7200 900 1209600 60\n@ NS ns\nns A 127.0.53.1\n@ TXT MARK",
@@ -74,11 +75,11 @@ class Site:
         self.members[name] = Program(name, f"meridian-{joined['role']}", config, self.folder)
         return version.start(self.members[name])
 
-    def directory(self, mark: str) -> pathlib.Path:
+    def directory(self, mark: str, limit: str = "request_header_size") -> pathlib.Path:
         for name, text in FILES.items():
             path = self.folder / "cluster" / name
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(text.replace("MARK", mark) + "\n")
+            path.write_text(text.replace("MARK", mark).replace("LIMIT", limit) + "\n")
         return self.folder / "cluster"
 
     def kill_and_forget(self, version: Version, edge: Program) -> None:
@@ -107,7 +108,7 @@ def site(tmp_path_factory):
     site = Site(tmp_path_factory.mktemp("joined"))
     gtm = site.add(RELEASED, "gtm-1", f"@{site.ca}/bootstrap.token")
     for mark in ("first", "second"):
-        site.ctl(RELEASED, "rollout", "apply", site.directory(mark), "--wait", "--message", mark)
+        site.ctl(RELEASED, "rollout", "apply", site.directory(mark, "request_head"), "--wait", "--message", mark)
     site.edge_token, site.gtm_token, site.revoked_token = (site.token(RELEASED, role) for role in ("edge", "gtm", "edge"))
     site.ctl(RELEASED, "token", "revoke", site.revoked_token)
     edge, forgotten = (site.add(RELEASED, name, site.edge_token) for name in ("edge-1", "edge-2"))
@@ -150,6 +151,14 @@ def test_a_saved_plan_is_applied(site):
 
 def test_undo_restores_a_revision_that_only_the_release_ran(site):
     site.ctl(CURRENT, "rollout", "undo", "--to", 1, "--wait")
+    site.await_revision("first")
+
+
+def test_former_key_names_block_a_new_directory_but_no_change_of_a_secret(site):
+    assert 'write "request_header_size"' in site.ctl(CURRENT, "rollout", "plan", site.directory("old", "request_head"), status=78)
+    (site.folder / "secret").write_text("value")
+    site.ctl(CURRENT, "secret", "set", "token", site.folder / "secret", "--role", "edge", "--wait")
+    site.ctl(CURRENT, "secret", "delete", "token", "--wait")
     site.await_revision("first")
 
 

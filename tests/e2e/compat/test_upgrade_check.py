@@ -13,7 +13,7 @@ import pytest
 from clients import curl
 from mmdb import write_mmdb
 from program import ROOT, run_tool
-from test_rollouts_and_tokens import ADDRESS, Site, members_at, page
+from test_stored_rollouts import ADDRESS, Site, members_at, page
 from versions import CURRENT, EDGE, GTM, RELEASED, stop
 from wait import until
 

@@ -76,7 +76,7 @@ static int run_revision(const char *dir, bool is_dry_run)
 	int n_calls = seen.n_calls;
 
 	assert_int_equal(reload_revision(reload, dir, is_dry_run ? RELOAD_CHECK_NEW : RELOAD_APPLY,
-					 on_outcome, &seen),
+					 false, on_outcome, &seen),
 			 0);
 	assert_int_equal(seen.n_calls, n_calls);
 	assert_int_equal(loop_run(loop), 0);
@@ -124,13 +124,13 @@ static void stopping_cancels_all_but_forgotten_callbacks(void **state)
 {
 	(void)state;
 	open_reload();
-	assert_int_equal(reload_revision(reload, "one", RELOAD_APPLY, on_outcome, &seen), 0);
-	assert_int_equal(reload_revision(reload, "one", RELOAD_APPLY, on_outcome, &loop), 0);
+	assert_int_equal(reload_revision(reload, "one", RELOAD_APPLY, false, on_outcome, &seen), 0);
+	assert_int_equal(reload_revision(reload, "one", RELOAD_APPLY, false, on_outcome, &loop), 0);
 	reload_forget(reload, &loop);
 	reload_stop(reload);
 	assert_int_equal(seen.n_calls, 1);
 	assert_int_equal(seen.r, -ECANCELED);
-	assert_int_equal(reload_revision(reload, NULL, RELOAD_APPLY, on_outcome, &seen),
+	assert_int_equal(reload_revision(reload, NULL, RELOAD_APPLY, false, on_outcome, &seen),
 			 -ECANCELED);
 	close_reload();
 }
