@@ -135,15 +135,6 @@ static void service_hosts_check(struct conf *conf, const struct service_conf *se
 			   "service may omit; `hosts: [\"*\"]` matches all other hosts");
 }
 
-static bool has_http_listener(const struct edge_conf *edge)
-{
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (!edge->listeners[i].tcp.set)
-			return true;
-	}
-	return false;
-}
-
 /* A cluster member must be able to report all of its services. */
 static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
 {
@@ -201,7 +192,7 @@ void services_check(struct conf *conf, const struct edge_conf *edge)
 	primary_conf_check(conf, edge);
 	if (edge->cluster.set)
 		report_limits_check(conf, edge);
-	if (edge->n_services == 0 && has_http_listener(edge))
+	if (edge->n_services == 0 && listeners_summarize(edge).has_http)
 		conf_error(conf, &edge->services,
 			   "expected at least one service, because there is an HTTP listener");
 }

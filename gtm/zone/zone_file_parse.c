@@ -424,13 +424,7 @@ static struct span unquote_generate(struct zone_loader *loader, struct span type
 		loader->has_warned_of_text = true;
 		return data;
 	}
-	buf_reset(scratch);
-	for (size_t i = 0; i < inner.len; i++) {
-		if (inner.at[i] == '\\' && i + 1 < inner.len && inner.at[++i] != '"')
-			buf_add_byte(scratch, '\\');
-		buf_add_byte(scratch, inner.at[i]);
-	}
-	return buf_span(scratch);
+	return zone_generate_unescape(inner, scratch);
 }
 
 /* `scratch` is for a record from $GENERATE, and NULL for any other. */

@@ -140,3 +140,14 @@ bool zone_generate(struct span template, uint32_t number, struct buf *out)
 	}
 	return true;
 }
+
+struct span zone_generate_unescape(struct span inner, struct buf *scratch)
+{
+	buf_reset(scratch);
+	for (size_t i = 0; i < inner.len; i++) {
+		if (inner.at[i] == '\\' && i + 1 < inner.len && inner.at[++i] != '"')
+			buf_add_byte(scratch, '\\');
+		buf_add_byte(scratch, inner.at[i]);
+	}
+	return buf_span(scratch);
+}

@@ -18,3 +18,5 @@ bool zone_range_read(struct span word, struct zone_range *ret_range, const char 
  * base d, o, x, X, or n and N (dotted nibbles, lowest first). \$ and $$ are a dollar sign. Returns
  * false if a modifier is unclosed or invalid. */
 bool zone_generate(struct span template, uint32_t number, struct buf *out);
+/* Returns the inside of quoted data with each \" as a quote, in `scratch`. */
+struct span zone_generate_unescape(struct span inner, struct buf *scratch);

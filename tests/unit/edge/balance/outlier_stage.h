@@ -43,7 +43,7 @@ static inline void outlier_stage_open(struct outlier_stage *stage, size_t n)
 	};
 	assert_true(n <= OUTLIER_STAGE_MAX);
 	for (size_t i = 0; i < n; i++) {
-		outlier_init(&stage->outlier_detection[i], &none);
+		outlier_init(&stage->outliers[i], &none);
 		stage->members[i] = (struct outlier_member){ .up = true, .has_weight = true };
 	}
 }
@@ -79,11 +79,11 @@ static inline void outlier_stage_look(struct outlier_stage *stage)
 {
 	for (size_t i = 0; i < stage->n; i++) {
 		struct outlier_member *member = &stage->members[i];
-		member->outlier = &stage->outlier_detection[i];
+		member->outlier = &stage->outliers[i];
 		origin_outcomes_read(&stage->records[i], &member->counts);
 		member->counts.n_requests = stage->n_requests[i];
 		member->counts.n_failed = stage->n_failed[i];
-		member->trial_done = stage->outlier_detection[i].state == ORIGIN_HALF_OPEN &&
+		member->trial_done = stage->outliers[i].state == ORIGIN_HALF_OPEN &&
 				     origin_half_open_result(&stage->records[i], &member->trial);
 	}
 	outlier_evaluate(&stage->conf, &stage->pool, stage->members, stage->n, stage->now);

@@ -10,7 +10,7 @@
 
 static enum ejection_state standing(const struct outlier_stage *stage, size_t i)
 {
-	return stage->outlier_detection[i].state;
+	return stage->outliers[i].state;
 }
 
 static void rows_eject_as_configured(void **state)
@@ -48,7 +48,7 @@ static void rows_eject_as_configured(void **state)
 				 rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
 		assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 		if (rows[i].ejected)
-			assert_int_equal(stage.outlier_detection[1].cause, rows[i].cause);
+			assert_int_equal(stage.outliers[1].cause, rows[i].cause);
 	}
 }
 
@@ -69,8 +69,7 @@ static void fails_count_within_their_time_alone(void **state)
 		outlier_stage_wait(&stage, 2000);
 	}
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
-	assert_string_equal(stage.outlier_detection[0].reason,
-			    "3 requests without a response within 10 s");
+	assert_string_equal(stage.outliers[0].reason, "3 requests without a response within 10 s");
 }
 
 static void max_fails_puts_out_for_its_time_and_then_one_request_tries(void **state)
@@ -122,14 +121,14 @@ static void time_grows_up_to_its_limit_and_is_forgotten(void **state)
 		outlier_stage_run(&stage, 0, i % 2 ? "" : "ee");
 		outlier_stage_look(&stage);
 		assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
-		assert_int_equal(out_ms(&stage.outlier_detection[0]), expected_ms[i]);
+		assert_int_equal(out_ms(&stage.outliers[0]), expected_ms[i]);
 		outlier_stage_wait(&stage, expected_ms[i]);
 	}
 	outlier_stage_run(&stage, 0, ".");
 	outlier_stage_wait(&stage, 5 * 30000 + OUTLIER_STAGE_LOOK_MS);
 	outlier_stage_run(&stage, 0, "ee");
 	outlier_stage_look(&stage);
-	assert_int_equal(out_ms(&stage.outlier_detection[0]), 30000);
+	assert_int_equal(out_ms(&stage.outliers[0]), 30000);
 }
 
 static void passing_check_brings_back_who_did_not_answer(void **state)
@@ -211,7 +210,7 @@ static void who_is_out_is_used_when_nobody_else_is_left(void **state)
 	stage.members[1].up = false;
 	outlier_stage_look(&stage);
 	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
-	assert_string_equal(stage.outlier_detection[0].reason, "no other origin is usable");
+	assert_string_equal(stage.outliers[0].reason, "no other origin is usable");
 }
 
 static void who_gets_no_new_clients_needs_no_trial(void **state)
@@ -286,9 +285,8 @@ static void latency_is_compared_with_the_median(void **state)
 			outlier_stage_result(&stage, j % 4, ORIGIN_OK, rows[i].ms[j % 4] * 1000);
 		outlier_stage_wait(&stage, 10000);
 		assert_int_equal(n_out(&stage), rows[i].n_out);
-		assert_int_equal(
-			strncmp(stage.outlier_detection[0].reason, "responses take ", 15) == 0,
-			rows[i].n_out > 0);
+		assert_int_equal(strncmp(stage.outliers[0].reason, "responses take ", 15) == 0,
+				 rows[i].n_out > 0);
 	}
 }
 
