@@ -122,6 +122,7 @@ static void on_check_result(const struct check_result *result, void *arg)
 	snprintf(sched->reason, sizeof(sched->reason), "%s", result->reason);
 	warn_certificate_expiry(sched, result->certificate_until_s);
 	bool changed = health_update(&sched->health, result->passed, conf->rise, conf->fall);
+	bool had_reason = sched->down_reason[0]; /* an inherited state may lack it */
 	if (sched->health.state != ORIGIN_DOWN) {
 		sched->down_reason[0] = '\0';
 	} else if (!result->passed) {
@@ -131,11 +132,10 @@ static void on_check_result(const struct check_result *result, void *arg)
 	schedule_check(sched, health_delay_ms(&sched->health, conf, sched->setup.rng));
 	if (sched->setup.on_checked)
 		sched->setup.on_checked(result->passed, sched->setup.arg);
-	if (!changed)
-		return;
-	if (sched->setup.pool)
+	if (changed && sched->setup.pool)
 		log_health_change(sched);
-	sched->setup.on_change(sched->setup.arg);
+	if (changed || (!had_reason && sched->down_reason[0]))
+		sched->setup.on_change(sched->setup.arg);
 }
 
 static void on_check_timer(void *arg)
