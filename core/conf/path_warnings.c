@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/small_file.h"
 #include "core/conf/conf_priv.h"
 
@@ -101,6 +102,27 @@ void path_output_warn(struct conf *conf, const char *const *path, const char *ke
 			word, *path);
 	else
 		path_parent_warn(conf, path, *path);
+}
+
+static int find_non_directory(const struct disk_op *op)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%.*s", SPAN_FMT(without_final_slashes(span_str(op->path))));
+	if (lstat(path, &st) < 0)
+		return -errno;
+	if (stat(path, &st) < 0)
+		return errno == ENOENT ? -ENOTDIR : -errno;
+	return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
+}
+
+void path_dir_check(struct conf *conf, const char *const *path)
+{
+	if (*path && disk_call((struct disk_op){ find_non_directory, .path = *path }) == -ENOTDIR)
+		conf_error(conf, path,
+			   "%s cannot be a directory: a file or a dangling link is in its place",
+			   *path);
 }
 
 void secret_file_check(struct conf *conf, const char *const *path)

@@ -12,6 +12,8 @@ void path_parent_warn(struct conf *conf, const void *pos, const char *path);
 /* For a file that the program creates: a missing directory, or a keyword such as `off` in place of
  * a name. `key` is what to remove to turn the file off. */
 void path_output_warn(struct conf *conf, const char *const *path, const char *key);
+/* An error if a file or a dangling link is in the place of the directory, or of a parent. */
+void path_dir_check(struct conf *conf, const char *const *path);
 /* Warns if a secret's file is world-readable or writable by others. NULL or missing: no warning. */
 void secret_file_check(struct conf *conf, const char *const *path);
 

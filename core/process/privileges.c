@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <grp.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/capability.h>
 #include <pwd.h>
@@ -120,6 +121,17 @@ int privileges_make_dirs(const char *dir, mode_t mode, const char *user_name)
 		*at = '/';
 	}
 	return err_pass(r);
+}
+
+int privileges_make_private_dir(const char *dir, const char *user_name)
+{
+	char parent[PATH_MAX];
+
+	snprintf(parent, sizeof(parent), "%s", dir);
+	int r = privileges_make_dirs(dirname(parent), 0755, NULL);
+	if (r < 0 && r != -EACCES) /* as on NFS, where root has fewer permissions than the user */
+		return err_pass(r);
+	return err_pass(privileges_make_dirs(dir, 0700, user_name));
 }
 
 int find_process_user(const struct process_section *section, struct process_user *ret_user)

@@ -28,6 +28,8 @@ void privileges_set_core_dumps(bool allowed);
 /* Creates `dir` and its missing parents. As root, it gives them to the user, who may be NULL. What
  * exists is left as it is. Errors: -ENOTDIR, those of mkdir(2) and lchown(2). */
 int privileges_make_dirs(const char *dir, mode_t mode, const char *user_name);
+/* The same for mode 0700, but other daemons may share the parents, so this process keeps them. */
+int privileges_make_private_dir(const char *dir, const char *user_name);
 
 /* These look up process.user, and switch to it. Both log their failures. */
 struct process_section; /* core/process/process_conf.h */

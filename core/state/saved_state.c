@@ -159,19 +159,13 @@ int saved_state_commit(struct saved_state *state)
 {
 	if (!state->path[0])
 		return err_new(-ENOENT);
-	if (state->error < 0)
+	if (state->error < 0 || state_file_is_unsaved(state->path))
 		state->hash = 0;
 	struct state_write *write = saved_write_new(state);
 	if (state->is_deferred)
 		return err_new(-STATE_ENOT_OWNER);
-	if (state_file_is_unsaved(state->path)) { /* an earlier write must not overtake this one */
-		if (write)
-			state_file_submit(write);
-		state_files_flush();
-	} else if (write) {
-		write->run(write);
-		write->free(write);
-	}
+	if (write)
+		state_file_run(write);
 	return saved_state_is_unsaved(state) ? err_new(state->error ?: -DISK_EHUNG) : 0;
 }
 

@@ -497,6 +497,23 @@ void state_file_submit(struct state_write *write)
 	write->free(write);
 }
 
+void state_file_run(struct state_write *write)
+{
+	pthread_mutex_lock(&writer.lock);
+	struct state_write *older = dequeue_write(write->path);
+	bool is_running = writer.running && strcmp(writer.running->path, write->path) == 0;
+	pthread_mutex_unlock(&writer.lock);
+	if (older)
+		older->free(older);
+	if (is_running) { /* the earlier write must not overtake this one */
+		state_file_submit(write);
+		state_files_flush();
+		return;
+	}
+	write->run(write);
+	write->free(write);
+}
+
 void state_files_flush(void)
 {
 	(void)disk_call((struct disk_op){ wait_for_writer, .path = "" });

@@ -83,6 +83,9 @@ struct state_write {
 /* Takes `write` and runs it on the writer thread, in order of submission. It replaces a queued
  * write of the same path. Without a thread or memory, it runs before this returns. */
 void state_file_submit(struct state_write *write);
+/* The same, but on this thread, so that a write to another disk cannot delay it. It waits up to the
+ * thread's limit. */
+void state_file_run(struct state_write *write);
 /* Waits until all submitted writes have finished, up to the thread's limit. Not from run() or
  * free(). */
 void state_files_flush(void);

@@ -321,24 +321,26 @@ static void on_reopen_signal(void *arg)
 	daemon_reopen_logs(OBJ_CAST(struct daemon, arg, DAEMON_KIND));
 }
 
-/* A full, read-only or failing disk is an outage to survive. */
 static int create_state_dir(const struct daemon_conf *conf)
 {
-	int r = conf->state_dir ? privileges_make_dirs(conf->state_dir, 0700, conf->process->user)
-				: 0;
-
-	if (disk_error_is_transient(r)) {
-		LOG_WARN("storage.no_directory", kv_str("directory", conf->state_dir), kv_err(r),
-			 kv_str("msg",
-				"cannot create state_directory, so no state is saved; repair "
-				"the disk, and then create the directory or restart"));
+	if (!conf->state_dir)
 		return 0;
-	}
+	int r = privileges_make_private_dir(conf->state_dir, conf->process->user);
 	if (r < 0)
-		LOG_ERROR("storage.no_directory", kv_str("directory", conf->state_dir), kv_err(r),
-			  kv_str("msg", "cannot create state_directory, or it is not a directory; "
-					"correct the path, or create it for process.user"));
+		LOG_ERROR(
+			"storage.no_directory", kv_str("directory", conf->state_dir), kv_err(r),
+			kv_str("msg", "cannot create state_directory; create it for process.user"));
 	return err_pass(r);
+}
+
+/* After the privilege drop. A full, read-only or failing disk is an outage to survive. */
+static int check_state_dir_access(const struct daemon_conf *conf)
+{
+	if (!conf->state_dir || access(conf->state_dir, W_OK | X_OK) == 0 || errno != EACCES)
+		return 0;
+	LOG_ERROR("storage.no_directory", kv_str("directory", conf->state_dir), kv_err(-EACCES),
+		  kv_str("msg", "cannot write to state_directory; give it to process.user"));
+	return err_new(-EACCES);
 }
 
 static int init_process(struct daemon *daemon)
@@ -483,6 +485,8 @@ static int daemon_start(struct daemon *daemon)
 	skipped_certs_allow(false);
 	if (r == 0) /* drops privileges and enters the sandbox */
 		r = process_confine(daemon->process, daemon->conf.process, daemon->conf.file);
+	if (r == 0)
+		r = check_state_dir_access(&daemon->conf);
 	if (r == 0 && !daemon->predecessor)
 		saved_states_acquire();
 	if (r == 0)

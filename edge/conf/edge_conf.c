@@ -274,6 +274,7 @@ void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 	admin_cluster_check(conf, &edge->admin, edge->cluster.set);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
+	path_dir_check(conf, &edge->state_directory);
 	listeners_check(conf, edge);
 	acme_check(conf, edge);
 	maps_check(conf, edge);

@@ -403,7 +403,7 @@ bool proxy_flags_generate(const struct cli_argument *args, size_t n, struct buf 
 static int make_owned_directory(const char *dir, const struct process_user *user)
 {
 	struct stat st;
-	int r = privileges_make_dirs(dir, 0700, user->name);
+	int r = privileges_make_private_dir(dir, user->name);
 
 	if (r < 0)
 		return err_pass(r);

@@ -657,6 +657,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 	admin_cluster_check(conf, &gtm->admin, gtm->cluster.set);
 	secret_file_check(conf, gtm->dns.tls.key ? &gtm->dns.tls.key : &gtm->dns.tls.certificate);
 	process_section_check(conf, &gtm->process);
+	path_dir_check(conf, &gtm->state_directory);
 	if (gtm->dns.query_log.set && gtm->log.level < LOG_LEVEL_INFO)
 		conf_error(conf, &gtm->dns.query_log,
 			   "`query_log` writes at level info, which `log.level` hides: set "

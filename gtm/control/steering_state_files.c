@@ -47,7 +47,7 @@ static int decode_steering_part(void *part, struct span bytes)
 	.file = &state_plain, .max_bytes = SAVED_MAX_BYTES, .period_ms = WRITE_MS, \
 	.encode = encode_steering_part, .decode = decode_steering_part, \
 	.unread = { LOG_LEVEL_WARN, "steer.unread", "cannot read the steering state; it is fetched from other members" }, \
-	.unsaved = { LOG_LEVEL_WARN, "steer.unsaved", "cannot save the steering state; after a restart, it is fetched from other members" }
+	.unsaved = { LOG_LEVEL_WARN, "steer.unsaved", "cannot save the steering state; a restart loses what no other GTM has" }
 /* clang-format on */
 
 static struct saved_state part_files[N_SAVED_PARTS] = {

@@ -53,28 +53,38 @@ def test_it_is_created_by_a_start_but_not_by_a_check(daemon, folder, user):
     assert "does not exist" not in run_tool(daemon.program, "--check", daemon.path)
     assert not (folder / "new").exists()
     daemon.start()
-    for path in folder / "new", folder / "new/state":
-        assert stat.S_IMODE(path.stat().st_mode) == 0o700
-        assert path.stat().st_uid == (pwd.getpwnam(user).pw_uid if user else os.geteuid())
-    assert (folder.stat().st_uid, stat.S_IMODE(folder.stat().st_mode)) == (os.geteuid(), 0o755)
+    for path, owner, mode in (folder / "new", None, 0o755), (folder / "new/state", user, 0o700):
+        assert stat.S_IMODE(path.stat().st_mode) == mode
+        assert path.stat().st_uid == (pwd.getpwnam(owner).pw_uid if owner else os.geteuid())
 
 
 @pytest.mark.parametrize("name", ["zone", "zone/state", "dangling"])
 def test_a_path_that_cannot_be_a_directory_stops_the_start(daemon, folder, name):
     (folder / "dangling").symlink_to("missing/state")
-    with pytest.raises(NotReady, match=f"error storage.no_directory.* directory={folder / name} "):
-        use(daemon, folder / name).start()
+    assert "cannot be a directory" in run_tool(daemon.program, "--check", use(daemon, folder / name).path, status=78)
+    with pytest.raises(NotReady, match="cannot be a directory"):
+        daemon.start()
+
+
+@needs_root
+@pytest.mark.parametrize("mode, below", [(0o755, ""), (0o700, "state")])
+def test_one_that_its_user_cannot_write_stops_the_start(daemon, folder, mode, below):
+    (folder / "of-root").mkdir(mode)
+    daemon.config["process"] = {"user": "nobody"}
+    with pytest.raises(NotReady, match="error storage.no_directory.*give it to process.user"):
+        use(daemon, folder / "of-root" / below).start()
     assert daemon.process.returncode == 1
 
 
 @needs_root
 @pytest.mark.parametrize("lack", ["inodes", "read-only"])
-def test_an_unwritable_disk_does_not_stop_the_start(daemon, folder, lack):
+def test_an_unwritable_disk_stops_the_start_only_if_the_directory_is_missing(daemon, folder, lack):
     disk = Disk(folder / "disk")
     try:
         disk.exhaust(lack)
-        use(daemon, disk.path / "state").start()
-        assert daemon.says("warn storage.no_directory")
+        with pytest.raises(NotReady, match="error storage.no_directory"):
+            use(daemon, disk.path / "state").start()
+        use(daemon, disk.path).start()
         assert daemon.stop() == 0
     finally:
         subprocess.run(["umount", "-l", disk.path], check=True)

@@ -40,7 +40,7 @@ static void job_free(struct state_write *write)
 	free(CONTAINER_OF(write, struct test_job, write));
 }
 
-static void submit(char path, char content, bool must_sync)
+static struct state_write *write_of(char path, char content, bool must_sync)
 {
 	struct test_job *job = malloc(sizeof(*job));
 
@@ -49,7 +49,12 @@ static void submit(char path, char content, bool must_sync)
 		{ .path = { path }, .must_sync = must_sync, .run = job_run, .free = job_free },
 		content
 	};
-	state_file_submit(&job->write);
+	return &job->write;
+}
+
+static void submit(char path, char content, bool must_sync)
+{
+	state_file_submit(write_of(path, content, must_sync));
 }
 
 static void only_the_newest_write_of_a_file_waits_for_a_hung_disk(void **state)
@@ -72,6 +77,21 @@ static void only_the_newest_write_of_a_file_waits_for_a_hung_disk(void **state)
 	assert_string_equal(written, "!23s4");
 }
 
+static void a_write_that_runs_now_passes_another_hung_disk(void **state)
+{
+	(void)state;
+	written[0] = '\0';
+	state_files_start();
+	submit('a', '!', false);
+	sem_wait(&has_begun);
+	submit('b', '1', false);
+	state_file_run(write_of('b', '2', false));
+	assert_string_equal(written, "2");
+	sem_post(&may_go_on);
+	state_files_stop();
+	assert_string_equal(written, "2!");
+}
+
 static void before_the_start_it_is_written_at_once(void **state)
 {
 	(void)state;
@@ -84,6 +104,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_the_newest_write_of_a_file_waits_for_a_hung_disk),
+		cmocka_unit_test(a_write_that_runs_now_passes_another_hung_disk),
 		cmocka_unit_test(before_the_start_it_is_written_at_once),
 	};
 
