@@ -25,12 +25,12 @@ struct test_job {
 static void job_run(struct state_write *write)
 {
 	const struct test_job *job = CONTAINER_OF(write, struct test_job, write);
-	size_t len = strlen(written);
 
 	if (job->content == '!') {
 		sem_post(&has_begun);
 		sem_wait(&may_go_on);
 	}
+	size_t len = strlen(written);
 	snprintf(written + len, sizeof(written) - len, "%c%s", job->content,
 		 write->must_sync ? "s" : "");
 }

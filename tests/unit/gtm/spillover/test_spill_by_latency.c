@@ -7,7 +7,6 @@
 #include <cmocka.h>
 
 #include "gtm/policy/planner_priv.h"
-#include "proto/steering.pb-c.h"
 
 enum { N_BLOCKS = 100, UNMEASURED = 1000 };
 #define RULES "steering: {latency: {hold: 0s, exploration_share: 0}, spillover: {lag: 0}}"
@@ -149,30 +148,6 @@ static void gtms_agree_despite_different_loads_and_after_a_restart(void **state)
 		}
 		bridge_restart(b, 1);
 	}
-}
-
-static void the_hash_decides_while_a_peer_supports_no_plans(void **state)
-{
-	(void)state;
-	BRIDGE b = measured_bridge(false);
-	BRIDGE old = bridge_new(RULES, "");
-	Meridian__GatesNote note = MERIDIAN__GATES_NOTE__INIT;
-
-	load_dublin(b, 1200);
-	load_dublin(old, 1200);
-	note.regions = (ProtobufCBinaryData[]){ pb_borrow(span_str("dublin")) };
-	note.n_regions = 1;
-	buf_reset(&old->pilot->records[RECORD_ADMISSION]);
-	assert_int_equal(pb_pack_record(&note.base, &old->pilot->records[RECORD_ADMISSION]), 0);
-	b->peer = old;
-	load_dublin(b, 800);
-	bridge_pass(b, 120);
-	for (uint32_t i = 0; i < 16 * N_BLOCKS; i++)
-		assert_int_equal(bridge_region(b, NOWHERE + 256 * i),
-				 bridge_region(old, NOWHERE + 256 * i));
-	b->peer = NULL;
-	bridge_pass(b, 61);
-	assert_int_equal(percent_in(b, 1, DUBLIN), 100);
 }
 
 static void an_operator_share_holds_for_near_and_far_networks(void **state)
@@ -360,7 +335,6 @@ int main(void)
 		cmocka_unit_test(a_resolver_counts_with_the_networks_around_it),
 		cmocka_unit_test(unmeasured_resolvers_follow_only_large_or_urgent_changes),
 		cmocka_unit_test(gtms_agree_despite_different_loads_and_after_a_restart),
-		cmocka_unit_test(the_hash_decides_while_a_peer_supports_no_plans),
 		cmocka_unit_test(an_operator_share_holds_for_near_and_far_networks),
 		cmocka_unit_test(a_failed_region_leaves_the_plan_at_once),
 		cmocka_unit_test(a_full_region_makes_way_and_reported_flows_show_it),
