@@ -24,7 +24,8 @@ struct transferable_scan {
 	struct conf *conf;
 	const struct gtm_zone_conf *zone_conf;
 	const struct zone *zone;
-	const struct zone *file; /* without the dynamic records; NULL: the zone has none */
+	const struct zone *file;       /* without the dynamic records; NULL: the zone has none */
+	const struct zone_set *served; /* NULL: at a start */
 	unsigned n_warnings;
 	bool has_invalid;
 	uint8_t packet[RRSET_READ_BYTES], rdata[UINT16_MAX];
@@ -87,31 +88,42 @@ static const char *scanned_name_text(const struct transferable_scan *scan,
 	return zone_name_to_text(zone_node_name(scan->zone, node, name), text, ZONE_MAX_NAME + 1);
 }
 
-static bool is_dynamic_problem(struct transferable_scan *scan, const struct zone_node *node,
-			       uint16_t type)
+/* Whether another version of the zone has a problem in the same RRset. */
+static bool shares_problem(struct transferable_scan *scan, const struct zone *other,
+			   const struct zone_node *node, uint16_t type)
 {
 	uint8_t name[ZONE_MAX_NAME];
 
-	if (!scan->file || zone_type_is_generated(type))
-		return false;
-	node = zone_exact(scan->file, zone_node_name(scan->zone, node, name));
+	node = zone_exact(other, zone_node_name(scan->zone, node, name));
 	const struct rrset_wire *set = node ? zone_node_rrset(node, type) : NULL;
-	return !set || !transferred_rrset_problem(scan, node, set);
+	return set && transferred_rrset_problem(scan, node, set);
 }
 
-/* Only a zone file can fail a reload: other records arrive while the GTM runs. */
+static bool is_added_by_reload(struct transferable_scan *scan, const struct zone_node *node,
+			       uint16_t type)
+{
+	if (!scan->served)
+		return false;
+	const struct zone *old = zone_set_exact(scan->served, zone_name(scan->zone));
+	return !old || zone_is_absent(old) || !shares_problem(scan, zone_static(old), node, type);
+}
+
+/* Only a reload that adds the record to the file is refused, and then the previous zone stays. A
+ * refused start would end DNS for all zones, and other records arrive while the GTM runs. */
 static void report_invalid_rrset(struct transferable_scan *scan, const struct zone_node *node,
 				 uint16_t type, const char *problem)
 {
 	const struct gtm_zone_conf *zone = scan->zone_conf;
 	char name[ZONE_MAX_NAME + 1], type_text[ZONE_TYPE_TEXT], text[4 * ZONE_MAX_NAME];
-	bool is_dynamic = is_dynamic_problem(scan, node, type);
+	bool is_dynamic = scan->file && !zone_type_is_generated(type) &&
+			  !shares_problem(scan, scan->file, node, type);
 
 	scan->has_invalid = true;
 	snprintf(text, sizeof(text), "%s %s: %s; BIND secondaries can reject the zone: %s",
 		 scanned_name_text(scan, node, name), zone_type_text(type, type_text), problem,
 		 is_dynamic ? "use `meridianctl record delete`" : "correct or remove the record");
-	if (!is_dynamic && !zone->n_primaries && transferable_max_records(zone))
+	if (!is_dynamic && !zone->n_primaries && transferable_max_records(zone) &&
+	    is_added_by_reload(scan, node, type))
 		conf_refuse(scan->conf, &zone->file, "it is served", "%s", text);
 	else if (scan->n_warnings++ < MAX_WARNINGS)
 		conf_warn(scan->conf, &zone->file, "%s", text);
@@ -148,7 +160,7 @@ static void check_transferred_node(struct transferable_scan *scan, const struct 
 			  scanned_name_text(scan, node, name), n_types, UPDATE_MAX_TYPES);
 }
 
-void transferable_check(const struct gtm_config *config, size_t i)
+void transferable_check(const struct gtm_config *config, size_t i, const struct zone_set *served)
 {
 	const struct gtm_zone_conf *zone_conf = &config->gtm->dns.zones[i];
 	const struct zone *zone = zone_static(zone_set_at(config->zones, i));
@@ -168,6 +180,7 @@ void transferable_check(const struct gtm_config *config, size_t i)
 	scan->zone_conf = zone_conf;
 	scan->zone = zone;
 	scan->file = config->dynamic[i] ? config->dynamic[i]->file : NULL;
+	scan->served = served;
 	scan->n_warnings = 0;
 	scan->has_invalid = false;
 	for (const struct zone_node *node = zone_first(zone); node; node = zone_next(zone, node))

@@ -169,7 +169,7 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 		const struct gtm_zone_conf *conf = &config->gtm->dns.zones[i];
 		const struct zone *zone = zone_set_at(config->zones, i);
 
-		transferable_check(config, i);
+		transferable_check(config, i, served->zones);
 		if (conf->n_primaries && zone_is_absent(zone)) {
 			index += conf->n_steer; /* no name is steered at present */
 			continue;
