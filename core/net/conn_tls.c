@@ -379,7 +379,7 @@ static int ssl_error_outcome(struct conn_tls *tls, int result)
 		if (tls->reason)
 			ERR_clear_error(); /* the socket's error is clearer than "unexpected eof" */
 		else
-			tls->cause = ssl_error_cause(ERR_peek_error());
+			tls->cause = (uint8_t)ssl_error_cause(ERR_peek_error());
 		return conn_tls_fail(tls, tls_failure_text(tls->ssl));
 	}
 }

@@ -499,6 +499,7 @@ void state_file_submit(struct state_write *write)
 
 void state_file_run(struct state_write *write)
 {
+	MUST(write->path[0] && write->run && write->free);
 	pthread_mutex_lock(&writer.lock);
 	struct state_write *older = dequeue_write(write->path);
 	bool is_running = writer.running && strcmp(writer.running->path, write->path) == 0;

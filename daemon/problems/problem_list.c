@@ -167,7 +167,7 @@ void problem_add(struct problem_list *list, enum problem_severity severity, cons
 	va_list args;
 
 	va_start(args, fmt);
-	problem_vadd(list, (struct problem_scope){ NULL }, severity, kind, fmt, args);
+	problem_vadd(list, (struct problem_scope){ 0 }, severity, kind, fmt, args);
 	va_end(args);
 }
 

@@ -355,6 +355,14 @@ static bool list_participants(struct coordinator *coordinator)
 	return coordinator->participants != NULL;
 }
 
+static void refuse_for_member(struct coordinator *coordinator, const struct view_member *member)
+{
+	coordinator->status.is_invalid = !member_predicts_loss(member);
+	abort_with_report(coordinator, member->name,
+			  coordinator->status.is_invalid ? "rejects the configuration"
+							 : "would lose traffic");
+}
+
 static void step_check(struct coordinator *coordinator)
 {
 	const struct view *view = coordinator_view(coordinator);
@@ -375,11 +383,8 @@ static void step_check(struct coordinator *coordinator)
 	}
 	if ((pending || view->is_incomplete) && !stage_has_timed_out(coordinator))
 		return;
-	coordinator->status.is_invalid = invalid && !member_predicts_loss(invalid);
-	if (coordinator->status.is_invalid)
-		abort_with_report(coordinator, invalid->name, "rejects the configuration");
-	else if (invalid)
-		abort_with_report(coordinator, invalid->name, "would lose traffic");
+	if (invalid)
+		refuse_for_member(coordinator, invalid);
 	else if (lost && !is_forced && !coordinator->revision.plan_serial)
 		coordinator_abort(coordinator,
 				  "%s crashed or became unreachable during the check; see its log, "

@@ -44,15 +44,20 @@ static void edge_problems_report_impact(struct edge_control *control, const char
 	static const struct {
 		const char *kind, *text, *status;
 	} failures[N_FAILURE_KINDS] = {
-		[FAILURE_ERROR] = { "errors", "More than 5% of the responses are 5xx errors: see "
-					      "meridianctl tail --status failed, and meridianctl "
-					      "pool list{at}" },
-		[FAILURE_BROKEN] = { "errors", "More than 5% of the responses are cut off by the "
-					       "origin, or are gRPC errors: see meridianctl tail "
-					       "--status failed" },
+		[FAILURE_ERROR] = { "errors",
+				    "More than 5% of the responses are 5xx errors: see "
+				    "meridianctl tail --status failed, and meridianctl "
+				    "pool list{at}",
+				    NULL },
+		[FAILURE_BROKEN] = { "errors",
+				     "More than 5% of the responses are cut off by the "
+				     "origin, or are gRPC errors: see meridianctl tail "
+				     "--status failed",
+				     NULL },
 		[FAILURE_LATE] = { "slow",
 				   "Origins answer much later than usual, or clients give "
-				   "up waiting: see meridianctl tail --status slow,failed" },
+				   "up waiting: see meridianctl tail --status slow,failed",
+				   NULL },
 		[FAILURE_REFUSED] = { "errors",
 				      "Origins answer 4xx to requests that usually "
 				      "succeed: see meridianctl tail --status 4xx",

@@ -13,11 +13,11 @@
 #include "gtm/conf/tsig_keys.h"
 #include "gtm/zone/ixfr_history.h"
 
-static int make_xfr_rule(struct conf *conf, const struct gtm_dns_conf *dns, size_t zone,
-			 const struct tsig_keys *keys, const struct gtm_peer_conf *list, size_t n,
-			 struct xfr_rule *ret_rule)
+static int make_xfr_rule(struct conf *conf, size_t zone, const struct tsig_keys *keys,
+			 const struct gtm_peer_conf *list, size_t n, struct xfr_rule *ret_rule)
 {
-	const char *text = dns->zones[zone].name;
+	const struct gtm_conf *gtm = conf_root(conf);
+	const char *text = gtm->dns.zones[zone].name;
 	uint8_t *name = conf_alloc(conf, ZONE_MAX_NAME);
 	struct xfr_peer *peers = conf_alloc(conf, (n + 1) * sizeof(*peers));
 
@@ -95,12 +95,12 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 	for (size_t i = 0; r == 0 && i < dns->n_zones; i++) {
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 		if (gtm_zone_allows_transfers(zone))
-			r = make_xfr_rule(conf, dns, i, keys, zone->secondaries,
-					  zone->n_secondaries, &out[n_out++]);
+			r = make_xfr_rule(conf, i, keys, zone->secondaries, zone->n_secondaries,
+					  &out[n_out++]);
 		if (r == 0 && zone->n_allow_transfer)
 			r = allow_transfer_read(conf, zone, keys, &out[n_out - 1].acl);
 		if (r == 0 && zone->n_primaries)
-			r = make_xfr_rule(conf, dns, i, keys, zone->primaries, zone->n_primaries,
+			r = make_xfr_rule(conf, i, keys, zone->primaries, zone->n_primaries,
 					  &in[n_in++]);
 	}
 	if (r < 0)

@@ -21,13 +21,14 @@ static struct {
 	uint64_t overrides_revision, admission_hash; /* last saved */
 	mono_t admission_at;                         /* the next comparison */
 	bool has_holds_file;
+	enum saved_part parts[N_SAVED_PARTS]; /* the encoder's arguments */
 } steering;
 
 static bool encode_steering_part(void *part, struct buf *out)
 {
 	if (!(*steering.config)->steering.conf.n_names)
 		return false;
-	out->failed |= planner_save(*steering.planner, (enum saved_part)(uintptr_t)part,
+	out->failed |= planner_save(*steering.planner, *(const enum saved_part *)part,
 				    steer_clock_read(steering.loop), out) < 0;
 	return true;
 }
@@ -91,8 +92,10 @@ void steering_files_open(struct loop *loop, struct gtm_config *const *config,
 	steering.loop = loop;
 	steering.config = config;
 	steering.planner = planner;
-	for (uintptr_t part = 0; part < N_SAVED_PARTS; part++)
-		(void)saved_state_open(&part_files[part], (void *)part);
+	for (enum saved_part part = 0; part < N_SAVED_PARTS; part++) {
+		steering.parts[part] = part;
+		(void)saved_state_open(&part_files[part], &steering.parts[part]);
+	}
 	steering.has_holds_file = saved_state_open(&holds_file, NULL) == 0;
 	steering.overrides_revision = planner_overrides(*planner)->revision;
 	steering.admission_at = mono_add_ms(loop_now(loop), ADMISSION_MS);
