@@ -43,7 +43,7 @@ bool route_respell_captures(const struct route *route, const struct match_reques
 	if (!route->regex || path.at == sent.at || !span_starts(sent, SPAN_LIT("/")) ||
 	    !keeps_spelling(route->conf, sent))
 		return true;
-	struct span *values = arena_take(request->arena, 2 * captures->n * sizeof(*values));
+	struct span *values = arena_take(request->arena, sizeof(*values) * 2 * captures->n);
 	if (!values)
 		return false;
 	struct span *as_sent = values + captures->n;

@@ -74,8 +74,9 @@ static uint64_t digest_geofences(const struct geofence_digests *digests, struct 
 int geofence_change_init(struct geofence_change *change, const struct gtm_config *config,
 			 const struct gtm_config_served *served)
 {
-	*change = (struct geofence_change){ .before = { served->gtm, served->zones },
-					    .now = { config->gtm, config->zones } };
+	*change =
+		(struct geofence_change){ .before = { .gtm = served->gtm, .zones = served->zones },
+					  .now = { .gtm = config->gtm, .zones = config->zones } };
 	if (!served->gtm)
 		return 0;
 	int r = list_steered_names(&change->before);

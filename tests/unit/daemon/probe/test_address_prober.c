@@ -94,7 +94,7 @@ static void request(struct stage *stage, size_t n_addresses, uint32_t timeout_ms
 		.regions = { { "eu", .static_addresses = addrs,
 			       .n_static_addresses = n_addresses } },
 		.n_regions = 1,
-		.checks = { { "db", stage->port, false, 100, timeout_ms, 1, 1 } },
+		.checks = { { "db", stage->port, false, 100, timeout_ms, 1, .regions = 1 } },
 		.n_checks = 1,
 	};
 	CLEANUP(buf_fini) struct buf bytes;
