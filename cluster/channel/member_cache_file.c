@@ -10,7 +10,10 @@
  */
 #include "cluster/channel/member_cache_file.h"
 
+#include <fcntl.h>
+#include <poll.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cluster/agent/channel.h"
 #include "cluster/codec/fact_codec.h"
@@ -26,6 +29,7 @@ enum {
 	MIN_SAVE_MEMBER_MS = 10,
 	CONFIRM_MS = 10000,     /* the longest that gossip needs to report all members */
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
+	SUBMIT_WAIT_MS = 1000,
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	MAX_MEMBERS = 16384, /* that --check reads */
 	FACTS_PER_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
@@ -306,12 +310,38 @@ static void member_cache_every_second(struct agent *agent)
 	member_cache_save(agent);
 }
 
+static void save_for_next_process(struct agent *agent)
+{
+	if (view_supersedes_cache(agent) &&
+	    !waits_for_report(agent, CHANNEL_STATE(agent, member_cache)))
+		member_cache_save(agent);
+}
+
+/* `args` is the write end of a pipe, whose closing wakes the caller. */
+static void on_save_request(struct agent *agent, const void *args, struct span bytes)
+{
+	(void)bytes;
+	save_for_next_process(agent);
+	close(*(const int *)args);
+}
+
+void member_cache_submit(struct cluster *cluster)
+{
+	int ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) < 0)
+		return;
+	if (agent_post(cluster, on_save_request, AGENT_ARGS(ends[1]), SPAN_NONE) < 0)
+		close(ends[1]);
+	(void)poll(&(struct pollfd){ .fd = ends[0] }, 1, SUBMIT_WAIT_MS);
+	close(ends[0]);
+}
+
 static void member_cache_finish(struct agent *agent)
 {
 	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
 
-	if (view_supersedes_cache(agent) && !waits_for_report(agent, channel))
-		member_cache_save(agent);
+	save_for_next_process(agent);
 	swim_free(channel->cached);
 }
 

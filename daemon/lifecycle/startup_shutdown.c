@@ -7,6 +7,7 @@
  */
 #include "daemon/lifecycle/startup_shutdown.h"
 
+#include "cluster/channel/member_cache_file.h"
 #include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -190,6 +191,8 @@ static void on_upgrade_begins(void *arg)
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
 	features_upgrade_begins(&daemon->features);
+	if (daemon->cluster)
+		member_cache_submit(daemon->cluster);
 	saved_states_flush();
 	if (daemon->ops->upgrade_begins)
 		daemon->ops->upgrade_begins(daemon->arg);

@@ -6,7 +6,10 @@ import socket
 
 import pytest
 
+from cluster import CLIENTS
 from conductor import ask
+from stall import stalled
+from wait import until
 
 
 def relay(source: socket.socket, target: socket.socket) -> None:
@@ -56,3 +59,17 @@ def test_an_override_during_an_upgrade_is_kept_or_refused(empty_cluster, takeove
     listed = cluster.override("gtm-1")
     assert "eu-west" in listed and "us-east" not in listed
     assert ask(cluster, "gtm-1", "GET", "/drill")["incident"]["reason"] == "INC-212"
+
+
+def test_the_new_process_steers_at_once_by_the_members_that_the_old_one_knew(empty_cluster):
+    cluster = empty_cluster
+    cluster.add_region("eu-west", 1)
+    gtm, edge = cluster.add_gtm("gtm-1"), cluster.edges["eu-west-1"]
+    cluster.start().settle()
+    old, saved = gtm.process, gtm.folder / "identity/remembered"
+    until(saved.exists, "the periodic save has run")
+    saved.unlink()
+    with stalled(edge):
+        gtm.start()
+        assert old.wait(60) == 0
+        assert cluster.region_for(CLIENTS["eu-west"]) == "eu-west"
