@@ -155,6 +155,9 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 	bool is_over_capacity = !input.may_cut;
 
 	input.evidence = &site->evidence;
+	input.is_all_forwarded =
+		site->is_emptied_by_leader && region_can_rescue(step->planner->edges[region]);
+	site->is_emptied_by_leader = false;
 	input.verdict = (struct verdict){ COMPARISON_ONE_NETWORK, .peers_ratio = -1 };
 	if (evidence_is_open(&site->evidence) || error_limit_is_set(&site->errors))
 		compare_with_peers(step, service, region, &input);
@@ -253,6 +256,7 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 		site->evidence = (struct evidence){ .usual_rps = site->evidence.usual_rps,
 						    .usual_ms = site->evidence.usual_ms };
 		site->errors = (struct error_limit){ 0 };
+		site->is_emptied_by_leader = false;
 		return false;
 	}
 	rest.window.is_measured = report.n_rows || (reports->is_present && !reports->is_truncated);

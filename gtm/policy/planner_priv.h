@@ -24,9 +24,10 @@ struct planner_site { /* one service in one region */
 	struct evidence evidence;
 	struct error_limit errors;
 	struct error_status error_status;
-	uint8_t forward;     /* as in struct rescue_row */
-	bool is_last_resort; /* it is down, but stays in DNS for the clients of a geofence */
-	bool keeps_excess;   /* likewise, for the clients that the other regions cannot serve */
+	bool is_emptied_by_leader; /* in this step, for failed requests */
+	uint8_t forward;           /* as in struct rescue_row */
+	bool is_last_resort;       /* it is down, but stays in DNS for the clients of a geofence */
+	bool keeps_excess; /* likewise, for the clients that the other regions cannot serve */
 };
 
 /* True if only `min_share` keeps its endpoints or static addresses out of DNS. */
@@ -206,8 +207,10 @@ void planner_add_flows(struct planner *planner, const struct planner_service *se
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out);
 int planner_pack_admission(struct planner *planner, struct buf *out);
-/* Adopts the admission limits that are newer in the record. */
-void planner_merge_admission(struct planner *planner, struct span record, mono_t now);
+/* Adopts the admission limits that are newer in the record. The leader is the GTM whose rescue
+ * targets the edges use: the first live one that has any. */
+void planner_merge_admission(struct planner *planner, struct span record, bool is_from_leader,
+			     mono_t now);
 /* Logs a warning when a record begins to leave rows out. `msg` names the consequence. */
 void planner_warn_full(struct planner *planner, enum record_kind record, size_t n_left_out,
 		       const char *msg);

@@ -157,9 +157,19 @@ static void merge_agreed_demand(struct spillover *spill, const Meridian__Service
 	}
 }
 
+static void merge_error_limit(struct planner *planner, struct planner_site *site,
+			      uint32_t shed_permille, bool is_from_leader, mono_t now)
+{
+	planner_adopt_errors(planner, &site->errors, shed_permille, now);
+	if (!is_from_leader || shed_permille != ALL_PERMILLE)
+		return;
+	site->is_emptied_by_leader = true;
+	planner->activates_all |= !error_limit_is_set(&site->errors);
+}
+
 /* `regions` maps the record's region indexes to the local ones. */
 static void merge_admission_row(struct planner *planner, const Meridian__ServiceGates *row,
-				const uint8_t *regions, mono_t now)
+				const uint8_t *regions, bool is_from_leader, mono_t now)
 {
 	char name[FACT_NAME_MAX + 1];
 	size_t index = pb_read_text(row->service, name, sizeof(name))
@@ -171,9 +181,8 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 		return;
 	for (size_t i = 0; i < MIN(row->n_shed_for_errors, row->n_closed); i++) {
 		if (regions[i] != NO_REGION)
-			planner_adopt_errors(planner,
-					     &planner->services[index].sites[regions[i]]->errors,
-					     row->shed_for_errors[i], now);
+			merge_error_limit(planner, planner->services[index].sites[regions[i]],
+					  row->shed_for_errors[i], is_from_leader, now);
 	}
 	for (size_t i = 0; i < row->n_ejected_edges; i++)
 		planner_adopt_ejection(planner, index, row->ejected_edges[i], now);
@@ -196,7 +205,8 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 	spill->round = MAX(spill->round, row->round);
 }
 
-void planner_merge_admission(struct planner *planner, struct span record, mono_t now)
+void planner_merge_admission(struct planner *planner, struct span record, bool is_from_leader,
+			     mono_t now)
 {
 	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 	uint8_t regions[STEER_MAX_REGIONS] = { 0 };
@@ -213,6 +223,7 @@ void planner_merge_admission(struct planner *planner, struct span record, mono_t
 		regions[i] = baseline_region(planner->conf->baseline, pb_span(&from->regions[i]));
 	for (size_t i = 0; i < from->n_services; i++) {
 		if (from->services[i]->n_closed == from->n_regions)
-			merge_admission_row(planner, from->services[i], regions, now);
+			merge_admission_row(planner, from->services[i], regions, is_from_leader,
+					    now);
 	}
 }

@@ -11,7 +11,8 @@ set(main
 set(release_first
 	acme_cluster active_passive backup backup/regional_zones capacity cluster_groups cluster_limit_partition
 	cluster_purge completion config dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs
-	drain_cache drift drill_run edge_ejection error_messages error_steering error_steering/comparison eviction
+	drain_cache drift drill_run edge_ejection error_messages error_steering error_steering/comparison
+	error_steering/two_gtms eviction
 	failover faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
