@@ -30,6 +30,7 @@ enum {
 	CONFIRM_MS = 10000,     /* the longest that gossip needs to report all members */
 	REPORT_WAIT_MS = 10000, /* the longest delay of a save for a restarted edge's report */
 	SUBMIT_WAIT_MS = 1000,
+	STAMP_POLL_MS = 50,
 	MAX_FILE_BYTES = 64 * 1024 * 1024,
 	MAX_MEMBERS = 16384, /* that --check reads */
 	FACTS_PER_MESSAGE = SWIM_MAX_STREAM_BYTES / SWIM_MAX_FACT_BYTES - 1,
@@ -163,11 +164,28 @@ static bool waits_for_report(struct agent *agent, struct member_cache *channel)
 	return false;
 }
 
+/* True once gossip has reported all that the file has, or has had the time to. */
+static bool view_is_confirmed(const struct agent *agent)
+{
+	if (!agent->cached_members)
+		return true;
+	for (size_t i = 0; i < agent->view->n_members; i++) {
+		if (agent->view->members[i].is_cached)
+			return false;
+	}
+	return !agent->view->is_joining && !agent->view->is_incomplete;
+}
+
 /* A member that is isolated, or has received nothing yet, knows less than the file. */
 static bool view_supersedes_cache(const struct agent *agent)
 {
-	return !agent->cached_members && !groups_alone(agent->groups) &&
-	       view_has_live_edge(agent->view) && !agent->view->is_isolated;
+	return !groups_alone(agent->groups) && view_has_live_edge(agent->view) &&
+	       !agent->view->is_isolated && view_is_confirmed(agent);
+}
+
+static int64_t min_save_interval_ms(size_t n_members)
+{
+	return MIN_SAVE_MS + MIN_SAVE_MEMBER_MS * (int64_t)n_members;
 }
 
 static uint64_t hash_service_health(const struct view_member *member)
@@ -299,8 +317,7 @@ static void member_cache_every_second(struct agent *agent)
 	if (waits_for_report(agent, channel))
 		return;
 	int64_t age_ms = mono_diff_ms(now, channel->saved_at);
-	if (!view_supersedes_cache(agent) ||
-	    age_ms < MIN_SAVE_MS + MIN_SAVE_MEMBER_MS * (int64_t)agent->view->n_members)
+	if (!view_supersedes_cache(agent) || age_ms < min_save_interval_ms(agent->view->n_members))
 		return;
 	uint64_t hash = hash_steering_state(agent->view);
 	if (hash == channel->saved_hash && age_ms < SAVE_MS)
@@ -483,4 +500,30 @@ struct view *member_cache_read_view(const struct cluster_conf *conf)
 	pb_decoder_fini(&reader->fact_decoder);
 	verify_key_free(reader->ca_key);
 	return reader->view;
+}
+
+/* ---- the new process of a binary upgrade ---- */
+
+uint64_t member_cache_stamp(const struct cluster_conf *conf)
+{
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (small_file_path(conf->identity, "remembered", path) < 0)
+		return 0;
+	return hash_file_stamp(path, 0);
+}
+
+/* Release 0.4.0 does not save for an upgrade. Like this one, it saves a change at the first tick
+ * after the least interval, so a file that is unchanged by then is current. */
+void member_cache_await_save(const struct cluster_conf *conf, uint64_t stamp)
+{
+	if (member_cache_stamp(conf) != stamp)
+		return;
+	struct view *saved = member_cache_read_view(conf);
+	int64_t ms = min_save_interval_ms(saved ? saved->n_members : 0) + MS_PER_S + SUBMIT_WAIT_MS;
+	mono_t until = mono_add_ms(mono_read(), MIN(ms, (int64_t)SAVE_MS));
+
+	view_unref(saved);
+	while (member_cache_stamp(conf) == stamp && mono_before(mono_read(), until))
+		(void)poll(NULL, 0, STAMP_POLL_MS);
 }

@@ -6,6 +6,7 @@
 #include "gtm/control/control_priv.h"
 #include "gtm/control/probe_comparison.h"
 
+#include "cluster/channel/member_cache_file.h"
 #include "cluster/records/origin_drain_record.h"
 #include "gtm/control/socket_bind.h"
 #include "gtm/control/target_prefetch.h"
@@ -56,6 +57,8 @@ static int gtm_init(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
+	if (control->daemon.conf.cluster)
+		control->members_stamp = member_cache_stamp(control->daemon.conf.cluster);
 	control->moves = moves_new(loop_now(control->loop));
 	control->dns01 = acme_dns01_new(&control->daemon);
 	int r = control->moves && control->dns01
@@ -153,15 +156,13 @@ static int gtm_add_routes(void *arg)
 	return err_pass(readiness_open(&readiness, &control->readiness));
 }
 
-/* In a binary upgrade, resolves the targets that were not saved. */
-static int gtm_prepare(void *arg)
+static int resolve_unsaved_targets(struct gtm_control *control)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	CLEANUP(target_prefetch_fini)
 	struct target_prefetch prefetch = { .known = target_set_ref(
 						    gtm_targets_served(control->targets)) };
 
-	if (!control->daemon.predecessor || !prefetch.known)
+	if (!prefetch.known)
 		return 0;
 	int r = target_prefetch_run(&prefetch, control->config, control->config->zones, NULL);
 	if (r < 0)
@@ -169,6 +170,18 @@ static int gtm_prepare(void *arg)
 	target_cache_merge(gtm_targets_cache(control->targets), prefetch.cache);
 	steer_new_targets(true, control);
 	return 0;
+}
+
+/* In a binary upgrade, the old process answers until this one knows as much. */
+static int gtm_prepare(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	if (!control->daemon.predecessor)
+		return 0;
+	if (control->daemon.conf.cluster)
+		member_cache_await_save(control->daemon.conf.cluster, control->members_stamp);
+	return err_pass(resolve_unsaved_targets(control));
 }
 
 /* The GTMs share their DNS cookie secrets, so each accepts the cookies of the others. */

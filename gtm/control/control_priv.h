@@ -90,6 +90,7 @@ struct gtm_control {
 	struct gtm_drill *drill;               /* owned */
 	struct readiness *readiness;           /* owned */
 	struct gtm_xdp *xdp;                   /* owned; may be NULL */
+	uint64_t members_stamp;                /* of the member cache, at the start */
 	mono_t knows_edges_at; /* from then on, an unknown edge is missing rather than joining */
 	/* Owned. NULL unless a new revision is on trial. */
 	struct probe_comparison *probe_comparison;

@@ -38,9 +38,6 @@ class Site(ManagedCluster):
         assert old.wait(60) == 0, member.log()[-3000:]
         self.runs[member.name] = version
 
-    def has_saved_the_edges(self, gtm: Program) -> bool:
-        return (gtm.folder / "identity/remembered").read_bytes().count(b"\x03web") >= len(self.edges)
-
     def is_settled_at(self, member: Program) -> bool:
         """Fails the test on drift, also while the other members are still learning of the new process."""
         status = CURRENT.json(member, "status")
@@ -66,8 +63,6 @@ def test_no_request_fails_and_no_drift_appears(tmp_path):
     site, loads = Site(tmp_path), {}
     try:
         site.deploy().check_status()
-        for gtm in site.gtms.values():  # 0.4.0 saves them only every few seconds, and not for an upgrade
-            until(lambda: site.has_saved_the_edges(gtm), f"{gtm.name} has saved the edges' services", 60, 0.1)
         loads |= {name: Load(site.http(name), 2) for name in site.edges}
         loads |= {f"{name} {kind.__name__}": kind(site.dns(name), 1) for name in site.gtms for kind in (DnsOverUdp, DnsOverTcp)}
         order = [*site.gtms.values(), *site.edges.values()]
