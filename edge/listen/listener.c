@@ -59,9 +59,10 @@ void listener_count_add(struct listener *listener, int64_t by)
 	atomic_fetch_add_explicit(listener->n_open, by, memory_order_relaxed);
 }
 
+/* Counts later, because the connection that is closing may still be among its protocol's. */
 void listener_report_if_empty(struct listener *listener)
 {
-	if (listener->draining && listener_n_conns(listener) == 0)
+	if (listener->draining)
 		loop_defer(listener->maker->loop, &listener->empty);
 }
 
@@ -80,7 +81,7 @@ static void on_listener_empty(void *arg)
 {
 	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
 
-	if (listener->on_empty)
+	if (listener->on_empty && listener_n_conns(listener) == 0)
 		listener->on_empty(listener->on_empty_arg);
 }
 

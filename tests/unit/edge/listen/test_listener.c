@@ -4,6 +4,7 @@
  */
 #include "edge/listen/listener.h"
 
+#include "daemon/probe/probe_protocol.h"
 #include "edge/http/edge_metrics_list.h"
 #include "tests/unit/core/net/net_test.h"
 
@@ -223,6 +224,21 @@ static void drain_serves_whom_the_kernel_has_accepted(void **state)
 	fd = dial(world);
 	assert_int_equal(loop_turn(world->loop, 1), 0);
 	assert_int_equal(listener_n_conns(world->listener), 0);
+	close(fd);
+}
+
+static void drain_ends_when_its_last_client_is_a_probe(void **state)
+{
+	static const char probe[] = PROBE_CLEARTEXT_REQUEST;
+	struct world *world = *state;
+
+	open_listener(world);
+	int fd = dial(world);
+	listener_drain(world->listener);
+	assert_int_equal(loop_turn(world->loop, 1), 0);
+	assert_int_equal(world->n_empty, 0);
+	assert_int_equal(send(fd, probe, sizeof(probe) - 1, MSG_NOSIGNAL), sizeof(probe) - 1);
+	LOOP_UNTIL(world->loop, world->n_empty == 1);
 	close(fd);
 }
 
@@ -506,6 +522,7 @@ int main(void)
 		LISTENER_TEST(plain_client_is_served),
 		LISTENER_TEST(more_than_the_limit_are_closed_at_once),
 		LISTENER_TEST(drain_serves_whom_the_kernel_has_accepted),
+		LISTENER_TEST(drain_ends_when_its_last_client_is_a_probe),
 		LISTENER_TEST(drain_of_an_empty_listener_ends_at_once),
 		LISTENER_TEST(close_ends_exchanges),
 		LISTENER_TEST(header_says_who_the_client_is_and_where_it_came),
