@@ -15,14 +15,14 @@ enum { WORST_BUDGET_MS = 2000, WORST_TIMEOUT_MS = 4000 };
 /* clang-format off */
 static const struct worst_rule {
 	const char *kind, *status, *sort, *since;
-	bool needs_scope; /* without one, the problem is not about requests */
+	bool needs_scope; /* without one, it is not about requests, or from release 0.4.0 */
 } worst_rules[] = {
-	{ "errors",       "failed",      "requests", "1m",  false },
-	{ "slow",         "failed,slow", "time",     "1m",  false },
+	{ "errors",       "failed",      "requests", "1m",  true },
+	{ "slow",         "failed,slow", "time",     "1m",  true },
 	{ "no_failover",  "failed,slow", "time",     "1m",  true },
-	{ "service_down", "failed,slow", "time",     "1m",  false },
-	{ "region",       "failed,slow", "time",     "10m", false },
-	{ "capacity",     NULL,          "requests", "10s", false },
+	{ "service_down", "failed,slow", "time",     "1m",  true },
+	{ "region",       "failed,slow", "time",     "10m", true },
+	{ "capacity",     NULL,          "requests", "10s", true },
 	{ "overload",     NULL,          "time",     "10s", false },
 };
 /* clang-format on */
@@ -92,10 +92,6 @@ void status_worst_add(struct ctl *ctl, json_t *problems, const json_t *overview)
 
 		if (!rule || !mono_before(mono_read(), until))
 			continue;
-		if (!json_object_get(problem, "scope"))
-			json_object_set_new(
-				problem, "scope",
-				problem_scope_of_0_4(rule->kind, string_at(problem, "text")));
 		if (rule->needs_scope && !json_object_get(problem, "scope"))
 			continue;
 		worst_add(ctl, problem, overview, "path");

@@ -199,29 +199,6 @@ struct problem_scope problem_scope_read(const json_t *scope)
 				       json_string_value(json_object_get(scope, "status")) };
 }
 
-json_t *problem_scope_of_0_4(const char *kind, const char *text)
-{
-	char service[MAX_SCOPE_BYTES + 1] = "", region[MAX_SCOPE_BYTES + 1] = "", word[16] = "";
-	const char *status = NULL;
-
-	if (name_list_contains("errors,slow", span_str(kind))) {
-		if (sscanf(text, "Service %127[^:]: Origins answer %1[4]", service, word) == 2)
-			status = "4xx";
-	} else if (strcmp(kind, "no_failover") == 0) {
-		if (sscanf(text, "Service %127[^:]: Requests %15s", service, word) != 2)
-			return NULL;
-		status = "failed,slow";
-	} else if (name_list_contains("region,capacity,service_down,rescue_unreachable",
-				      span_str(kind))) {
-		(void)sscanf(text, "Region %127[^ ,]", region);
-		(void)sscanf(text, "Service %127s is %*s in region %127[^:]", service, region);
-		(void)sscanf(text, "No region is up for service %127[^:]", service);
-		(void)sscanf(text, "Rescue port %*s is unreachable in region %127[^,]", region);
-	}
-	return problem_scope_json((struct problem_scope){ service[0] ? service : NULL,
-							  region[0] ? region : NULL, status });
-}
-
 /* ---- output ---- */
 
 /* Within a severity, the lines about the cluster come first, in the order of their addition. */
@@ -422,11 +399,8 @@ void problem_list_unpack(struct problem_list *list, const json_t *packed)
 				    "{member} has sent an invalid list of problems");
 			continue;
 		}
-		CLEANUP(json_drop)
-		json_t *scope =
-			json_incref(json_array_get(row, 3)) ?: problem_scope_of_0_4(kind, text);
-		problem_add_scoped(list, problem_scope_read(scope), problem_row_severity(row), kind,
-				   "%s", text);
+		problem_add_scoped(list, problem_scope_read(json_array_get(row, 3)),
+				   problem_row_severity(row), kind, "%s", text);
 	}
 }
 

@@ -54,9 +54,6 @@ void problem_list_shorten(json_t *problems, size_t max_of_kind);
 
 /* Takes the "scope" of a finished line, which may be NULL. The names are borrowed from it. */
 struct problem_scope problem_scope_read(const json_t *scope);
-/* Release 0.4.0 sends no scope, so this reads it from the texts of that release. Owned by the
- * caller; NULL: the line has none. */
-json_t *problem_scope_of_0_4(const char *kind, const char *text);
 
 /* One member's lines as it sends them to others: [[severity, kind, text, scope], …], where an empty
  * scope is left out. Owned by the caller. */

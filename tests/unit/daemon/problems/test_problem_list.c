@@ -115,34 +115,13 @@ static void a_scope_travels_beside_the_text(void **state)
 	expect_scope("region", "Region eu is down", json_pack("{s:s}", "region", "us"), "- us -");
 	expect_scope("errors", "x", json_pack("{s:s, s:i}", "service", "web", "region", 7),
 		     "web - -");
-}
-
-static void the_texts_of_release_0_4_give_their_scope(void **state)
-{
-	static const char *const rows[][3] = {
-		{ "errors", "Service a4xx: More than 5% of the responses", "a4xx - -" },
-		{ "errors", "Service web: Origins answer 4xx to requests", "web - 4xx" },
-		{ "slow", "Service web: Origins answer much later", "web - -" },
-		{ "no_failover", "Service web: Requests fail or are slow", "web - failed,slow" },
-		{ "no_failover", "Service web: Region eu loses packets", "- - -" },
-		{ "service_down", "No region is up for service web: DNS", "web - -" },
-		{ "region", "Region eu is down: its edges report the service as", "- eu -" },
-		{ "region", "Service web is down in region eu: why", "web eu -" },
-		{ "capacity", "Region eu, or a service in it, is above", "- eu -" },
-		{ "rescue_unreachable", "Rescue port 1 is unreachable in region eu, at", "- eu -" },
-		{ "primary", "Service web: origin", "- - -" },
-	};
-
-	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		expect_scope(rows[i][0], rows[i][1], NULL, rows[i][2]);
+	expect_scope("region", "Region eu is down", NULL, "- - -");
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_scope_travels_beside_the_text),
-		cmocka_unit_test(the_texts_of_release_0_4_give_their_scope),
 		cmocka_unit_test(one_problem_on_10000_members_is_one_line),
 		cmocka_unit_test(a_flood_hides_no_other_kind_or_severity),
 		cmocka_unit_test(a_digest_depends_only_on_the_problems),
