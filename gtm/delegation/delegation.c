@@ -48,6 +48,8 @@ json_t *delegation_find(struct delegation *check, const char *kind, bool is_crit
 			  is_critical ? "critical" : "warning", "server",
 			  server ? server->label : NULL, "text", json_vsprintf(fmt, args));
 	va_end(args);
+	if (server && !server->name)
+		json_object_set_new(finding, "is_self", json_true());
 	return json_array_append_new(json_object_get(check->report, "findings"), finding) == 0
 		       ? finding
 		       : NULL;
@@ -230,11 +232,13 @@ static bool server_is_behind(struct delegation *check, const struct delegation_s
 static void delegation_compare_serials(struct delegation *check)
 {
 	EACH_SERVER (server, check, 1) {
-		if (server->soa && server_is_behind(check, server))
-			delegation_find(
-				check, "serial", false, server,
-				"Name server %s has serial %u, but another server has a higher one",
-				server->label, server_serial(server));
+		if (!server->soa || !server_is_behind(check, server))
+			continue;
+		json_t *finding = delegation_find(
+			check, "serial", false, server,
+			"Name server %s has serial %u, but another server has a higher one",
+			server->label, server_serial(server));
+		json_object_set_new(finding, "serial", json_integer(server_serial(server)));
 	}
 }
 

@@ -60,7 +60,7 @@ static bool alerts_is_problem(const struct delegation_alerts *alerts, const json
 	char id[ID_BYTES];
 
 	/* It stands in for the listed servers if NAT or a firewall hides them. */
-	if (has_text(finding, "server", "this GTM"))
+	if (flag_at(finding, "is_self"))
 		return is_unreachable;
 	if (has_text(finding, "kind", "ds") || flag_at(finding, "breaks_validation"))
 		return true;
@@ -81,7 +81,8 @@ bool delegation_alerts_update(struct delegation_alerts *alerts, const json_t *re
 	bool has_changed = is_delegated && alerts_learn(alerts, report);
 	JSON_EACH (finding, findings) {
 		if (is_delegated && has_text(finding, "kind", "serial"))
-			lag_hash += hash_keyed(span_at(finding, "text"));
+			lag_hash += hash_fixed(span_at(finding, "server"),
+					       (uint64_t)number_at(finding, "serial"));
 	}
 	if (lag_hash != alerts->lag_hash)
 		alerts->lag_since_s = now_s;
