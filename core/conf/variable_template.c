@@ -14,7 +14,7 @@
 
 #define VAR_TEMPLATE_KIND OBJ_KIND('v', 'a', 'r', 't')
 
-enum { MAX_TEXT = 64 << 10, MAX_NAME = 64, MAX_DEFS = 256, RETERR_BYTES = 160 };
+enum { MAX_TEXT = 64 << 10, MAX_DEFS = 256, RETERR_BYTES = 160 };
 
 struct var_part {
 	const struct var_def *def; /* NULL: a constant */
@@ -126,9 +126,9 @@ static int consume_var_name(struct var_compiler *c, char *name)
 			 "expected a variable name after \"$\": write \"$$\" for a dollar sign");
 		return err_new(-EINVAL);
 	}
-	if (len >= MAX_NAME) {
+	if (len >= VAR_NAME_BYTES) {
 		snprintf(c->reterr, RETERR_BYTES, "a variable name is limited to %d characters",
-			 MAX_NAME - 1);
+			 VAR_NAME_BYTES - 1);
 		return err_new(-EINVAL);
 	}
 	for (size_t i = 0; i < len; i++)
@@ -140,7 +140,7 @@ static int consume_var_name(struct var_compiler *c, char *name)
 
 static int variable_add(struct var_compiler *c)
 {
-	char name[MAX_NAME];
+	char name[VAR_NAME_BYTES];
 	struct span rest;
 	int r = consume_var_name(c, name);
 
@@ -219,6 +219,24 @@ int var_compile(const struct var_def *defs, struct span text, struct var_templat
 		return err_pass(r);
 	*ret_template = TAKE(template);
 	return 0;
+}
+
+bool var_find_unknown(const struct var_def *defs, struct span text, char ret_name[VAR_NAME_BYTES])
+{
+	char ignored[RETERR_BYTES];
+	struct var_compiler c = { .rest = text, .reterr = ignored };
+	struct span rest;
+
+	for (size_t at; (at = span_find(c.rest, '$')) < c.rest.len;) {
+		c.rest = span_from(c.rest, at + 1);
+		if (span_starts(c.rest, SPAN_LIT("$")))
+			c.rest = span_from(c.rest, 1);
+		else if (consume_var_name(&c, ret_name) < 0)
+			return false;
+		else if (!var_def_find(defs, span_str(ret_name), &rest))
+			return true;
+	}
+	return false;
 }
 
 int var_literal(struct span text, struct var_template **ret_template)

@@ -28,6 +28,9 @@ struct var_template; /* immutable; any thread */
  * names an unknown variable and the nearest known one. Errors: -EINVAL, -ENOMEM. */
 int var_compile(const struct var_def *defs, struct span text, struct var_template **ret_template,
 		char *reterr);
+/* The variable for which var_compile() fails, in lower case. False: it does not fail for one. */
+enum { VAR_NAME_BYTES = 64 };
+bool var_find_unknown(const struct var_def *defs, struct span text, char ret_name[VAR_NAME_BYTES]);
 /* A template without variables, in which "$" is ordinary text. Errors: -ENOMEM. */
 int var_literal(struct span text, struct var_template **ret_template);
 void var_free(struct var_template *template); /* NULL is fine */

@@ -52,6 +52,7 @@ void unique_name_check(struct conf *conf, struct name_set **names, const char *c
 
 /* These values are written into HTTP messages, so none may contain a line break. */
 void header_value_check(struct conf *conf, const char *const *value);
+void token_list_check(struct conf *conf, const char *const *words, size_t n, const char *what);
 bool host_is_valid(struct span host); /* with or without a port */
 void url_path_check(struct conf *conf, const char *const *path, const char *what);
 void upgrade_protocol_check(struct conf *conf, const char *const *protocol); /* RFC 9110 7.8 */
@@ -138,6 +139,8 @@ void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, si
 void request_timeouts_derive(struct conf *conf, const struct edge_conf *edge);
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n);
 
+/* A string that lives as long as `conf`. NULL: out of memory, or `text` is SPAN_NONE. */
+char *value_text_copy(struct conf *conf, struct span text);
 /* Converts to lower case and removes a final dot. The new string is allocated from `conf`. */
 void spelling_fix_host(struct conf *conf, const char **host);
 /* Removes the asterisks at the end of a path prefix. *prefix may be NULL. */
@@ -158,6 +161,9 @@ struct listener_summary listeners_summarize(const struct edge_conf *edge);
 struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
 						const struct service_conf *service);
 
+/* Adds the pools that receive HTTP requests, and those of TCP listeners. The sets may be one. */
+void pool_uses_collect(struct conf *conf, const struct edge_conf *edge, struct name_set **http,
+		       struct name_set **tcp);
 void pools_warn(struct conf *conf, const struct edge_conf *edge);
 void listeners_warn(struct conf *conf, const struct edge_conf *edge);
 void http3_warn(struct conf *conf, const struct edge_conf *edge);
@@ -177,9 +183,12 @@ void maps_warn(struct conf *conf, const struct edge_conf *edge);
 /* Warns of misspelt and always empty variables. Also marks the maps that the template uses. */
 void variables_warn(struct conf *conf, const struct var_template *template,
 		    const char *const *text);
-/* If this error of var_compile() is about one of nginx's variables, adds the remedy to it.
- * `has_captures`: $1 stands for a group of the route's path. */
-bool unknown_variable_explain(char *error, bool has_captures);
+/* If `text` fails to compile for one of nginx's variables, replaces `error` with one that has the
+ * remedy. `regex` is as for map_template_compile(). `has_captures`: $1 stands for a group of the
+ * route's path. */
+struct regex;
+bool unknown_variable_explain(const char *text, const struct regex *regex, bool has_captures,
+			      char *error);
 /* Warns of a regular expression with an nginx operator, or Perl or JavaScript delimiters. */
 void regex_syntax_warn(struct conf *conf, const char *const *regex);
 /* Warns of captures that the route lacks, and of response variables that are used too early. */

@@ -79,7 +79,7 @@ static void subrequest_path_check(struct conf *conf, struct forward_auth_conf *a
 		else
 			template_check(conf, path);
 	} else {
-		(void)unknown_variable_explain(reterr, false);
+		(void)unknown_variable_explain(*path, NULL, false, reterr);
 		conf_warn(conf, path,
 			  "this path is sent as literal text (%s): correct the variable, or write "
 			  "\"$$\" for a dollar sign",

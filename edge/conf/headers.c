@@ -93,7 +93,7 @@ static void header_template_check(struct conf *conf, const struct header_conf *h
 	else if (header->value &&
 		 var_compile(edge_vars, span_str(header->value), &template, reterr) < 0)
 		conf_error(conf, &header->value, "%s",
-			   unknown_variable_explain(reterr, false)
+			   unknown_variable_explain(header->value, NULL, false, reterr)
 				   ? reterr
 				   : "a \"$\" in this value does not start a variable: write "
 				     "\"$$\" for a dollar sign");

@@ -145,7 +145,7 @@ static void map_from_check(struct conf *conf, const struct edge_conf *edge, size
 	char reterr[REGEX_ERROR_BYTES] = "out of memory";
 
 	if (*from && var_compile(edge_vars, span_str(*from), &template, reterr) < 0) {
-		(void)unknown_variable_explain(reterr, false);
+		(void)unknown_variable_explain(*from, NULL, false, reterr);
 		conf_error(conf, from, "%s", reterr);
 	}
 	if (template)
@@ -190,7 +190,7 @@ static void map_value_warn(struct conf *conf, const struct map_conf *map, const 
 		return;
 	if (map_value_compile(edge->maps, (size_t)(map - edge->maps), regex, *value, &template,
 			      reterr) == -EINVAL) {
-		(void)unknown_variable_explain(reterr, false);
+		(void)unknown_variable_explain(*value, regex, false, reterr);
 		conf_warn(conf, value,
 			  "this value is used as literal text (%s): correct the variable, or write "
 			  "\"$$\" for a dollar sign",

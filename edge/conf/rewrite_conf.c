@@ -102,7 +102,7 @@ static void replacement_check(struct conf *conf, const struct regex *regex, cons
 	if (map_template_compile(regex, span_str(*to), &template, reterr) == 0) {
 		map_names_check(conf, template, to, edge->n_maps);
 	} else {
-		bool is_explained = unknown_variable_explain(reterr, !regex);
+		bool is_explained = unknown_variable_explain(*to, regex, !regex, reterr);
 
 		conf_error(conf, to, "%s%s", reterr,
 			   regex && !is_explained ? "; `regex` has no such group either" : "");

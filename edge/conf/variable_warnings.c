@@ -10,6 +10,7 @@
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/log/variables.h"
+#include "edge/route/map.h"
 
 enum { NAME_BYTES = 128 };
 
@@ -73,18 +74,18 @@ static bool nginx_remedy_find(struct span name, bool has_captures, char *ret_tex
 		       name.at[0]) > 0;
 }
 
-bool unknown_variable_explain(char *error, bool has_captures)
+bool unknown_variable_explain(const char *text, const struct regex *regex, bool has_captures,
+			      char *error)
 {
-	const struct span begin = SPAN_LIT("unknown variable \"$");
-	struct span name = span_from(span_str(error), begin.len);
-	char remedy[NAME_BYTES];
+	CLEANUP(buf_fini) struct buf translated;
+	char name[VAR_NAME_BYTES], remedy[NAME_BYTES];
 
-	name = span_first(name, span_find(name, '"'));
-	if (!span_starts(span_str(error), begin) || !nginx_remedy_find(name, has_captures, remedy))
+	buf_init(&translated, SIZE_MAX);
+	map_groups_translate(regex, span_str(text), &translated);
+	if (!var_find_unknown(edge_vars, buf_span(&translated), name) ||
+	    !nginx_remedy_find(span_str(name), has_captures, remedy))
 		return false;
-	size_t len = begin.len + name.len;
-	snprintf(error + len, HEADER_RULES_TEXT - len, "\": %s", remedy);
-	return true;
+	return snprintf(error, HEADER_RULES_TEXT, "unknown variable \"$%s\": %s", name, remedy) > 0;
 }
 
 /* ---- names that end early ---- */
@@ -196,7 +197,7 @@ void template_check(struct conf *conf, const char *const *text)
 	char reterr[HEADER_RULES_TEXT] = "out of memory";
 
 	if (*text && var_compile(edge_vars, span_str(*text), &template, reterr) < 0) {
-		(void)unknown_variable_explain(reterr, true);
+		(void)unknown_variable_explain(*text, NULL, true, reterr);
 		conf_error(conf, text, "%s", reterr);
 	}
 	if (template)

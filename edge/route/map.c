@@ -65,8 +65,7 @@ static struct span variable_name(struct span text)
 	return span_first(text, len);
 }
 
-/* Writes `$1` and `$NAME` as `${capture_1}` and `${capture_NAME}`. */
-static void groups_translate(const struct regex *regex, struct span text, struct buf *out)
+void map_groups_translate(const struct regex *regex, struct span text, struct buf *out)
 {
 	while (text.len) {
 		struct span rest = span_from(text, 1);
@@ -89,7 +88,7 @@ int map_template_compile(const struct regex *regex, struct span text,
 	CLEANUP(buf_fini) struct buf translated;
 
 	buf_init(&translated, ENTRIES_MAX_BYTES);
-	groups_translate(regex, text, &translated);
+	map_groups_translate(regex, text, &translated);
 	if (translated.failed)
 		return err_new(-ENOMEM);
 	return err_pass(var_compile(edge_vars, buf_span(&translated), ret_template, reterr));

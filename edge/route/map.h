@@ -24,6 +24,8 @@ struct map_conf {
 	bool is_used;     /* by a template; set by the configuration check */
 };
 
+/* Writes the groups `$1` and `$NAME` as `${capture_1}` and `${capture_NAME}`. */
+void map_groups_translate(const struct regex *regex, struct span text, struct buf *out);
 /* Like var_compile(), but `$1` and `$NAME` are groups of `regex`, which may be NULL. */
 int map_template_compile(const struct regex *regex, struct span text,
 			 struct var_template **ret_template, char *reterr);

@@ -210,9 +210,21 @@ static void too_long_template_is_refused(void **state)
 	var_free(template);
 }
 
+static void the_first_unknown_variable_is_found(void **state)
+{
+	char name[VAR_NAME_BYTES];
+
+	(void)state;
+	assert_true(var_find_unknown(defs, SPAN_LIT("$$a $host ${Other}$last"), name));
+	assert_string_equal(name, "other");
+	assert_false(var_find_unknown(defs, SPAN_LIT("$$a $host"), name));
+	assert_false(var_find_unknown(defs, SPAN_LIT("$ $other"), name)); /* an earlier error */
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_first_unknown_variable_is_found),
 		cmocka_unit_test(templates_expand),
 		cmocka_unit_test(wrong_templates_say_why),
 		cmocka_unit_test(constants_are_known),
