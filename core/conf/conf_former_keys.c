@@ -42,8 +42,6 @@ static const struct {
 
 const struct conf_key *conf_former_key(const struct conf_section *section, struct span name)
 {
-	if (conf_key_find(section, name))
-		return NULL;
 	for (size_t i = 0; i < ARRAY_LEN(former_keys); i++) {
 		if (span_eq(name, span_str(former_keys[i].former)) &&
 		    span_eq(span_str(section->name), span_str(former_keys[i].section)))

@@ -293,8 +293,11 @@ static int normalize_section(struct composer *c, const struct conf_section *sect
 		for (size_t i = 0; i < node_n_entries(&node); i++) {
 			yaml_node_pair_t pair = node.data.mapping.pairs.start[i];
 
-			pair.key = migrate_key(c, section, pair.key);
 			key = key_of_pair(c, section, pair);
+			if (!key) {
+				pair.key = migrate_key(c, section, pair.key);
+				key = key_of_pair(c, section, pair);
+			}
 			if (!key && !is_merge_key(c, pair.key)) {
 				*out.data.mapping.pairs.top++ = pair;
 			} else if (key && !first[key - section->keys]) {
