@@ -143,21 +143,27 @@ static int journal_load(struct journal *journal,
 
 /* ---- the writer thread ---- */
 
-/* args[0] has further flags for open(). Without `in`, it syncs the file. */
+/* Without `in`, it syncs the file. */
 static int append_or_sync(const struct disk_op *op)
 {
 	CLEANUP(fd_drop)
-	int fd = open(op->path, O_WRONLY | O_APPEND | O_CLOEXEC | (int)op->args[0]);
+	int fd = open(op->path, O_WRONLY | O_APPEND | O_CLOEXEC);
 
 	if (fd < 0 || (!op->in.len && fdatasync(fd) < 0))
 		return err_new(-errno);
 	return err_pass(fd_write_all(fd, op->in));
 }
 
-static int journal_append(const struct journal *journal, struct span records, int flags)
+static int journal_append(const struct journal *journal, struct span records)
 {
-	return disk_call((struct disk_op){ append_or_sync, journal->path, records,
-					   .args = { (uint64_t)flags }, .is_write = true });
+	return disk_call(
+		(struct disk_op){ append_or_sync, journal->path, records, .is_write = true });
+}
+
+/* truncate() needs no descriptor, so it also works if the write failed for lack of one. */
+static int truncate_and_sync(const struct disk_op *op)
+{
+	return truncate(op->path, 0) < 0 ? err_new(-errno) : append_or_sync(op);
 }
 
 static void on_journal_batch_done(struct mail *mail, bool dropped)
@@ -173,7 +179,7 @@ static void on_journal_batch_done(struct mail *mail, bool dropped)
  * next process that its history is lost, and all edges then revalidate their caches. */
 static void journal_truncate(struct journal *journal)
 {
-	int r = journal_append(journal, SPAN_NONE, O_TRUNC);
+	int r = disk_call((struct disk_op){ truncate_and_sync, journal->path, .is_write = true });
 	bool is_empty = r == 0 || r == -ENOENT;
 
 	if (!__atomic_exchange_n(&journal->is_truncated, true, __ATOMIC_RELEASE))
@@ -190,7 +196,7 @@ static void journal_sync(void *arg)
 	struct mail *mail;
 
 	if (journal->r == 0)
-		journal->r = journal_append(journal, SPAN_NONE, 0);
+		journal->r = journal_append(journal, SPAN_NONE);
 	if (journal->r < 0)
 		journal_truncate(journal);
 	__atomic_store_n(&journal->awaits_disk, disk_error_is_transient(journal->r),
@@ -209,7 +215,7 @@ static int journal_write_batch(struct journal *journal, const struct journal_bat
 	if (batch->is_rewrite)
 		return err_pass(small_file_write(journal->path, buf_span(&batch->records), 0600));
 	return journal->r < 0 ? journal->r
-			      : err_pass(journal_append(journal, buf_span(&batch->records), 0));
+			      : err_pass(journal_append(journal, buf_span(&batch->records)));
 }
 
 /* The mailbox closes only after the thread has ended, and nothing is posted after that. */

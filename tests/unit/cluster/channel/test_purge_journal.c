@@ -164,6 +164,25 @@ static void what_could_not_be_written_leaves_no_gap(void **state)
 	}
 }
 
+/* The event was sent, so the next process must not continue after the one before it. */
+static void lack_of_descriptors_leaves_no_outdated_journal(void **state)
+{
+	struct rlimit usual;
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage);
+	add(&stage, 1, false);
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, usual.rlim_max }), 0);
+	add(&stage, 2, false);
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
+	journal_close(stage.journal);
+	journal_begin(&stage);
+	assert_int_equal(stage.n, 0);
+	stage_close(&stage);
+}
+
 static void record_of_a_newer_version_is_not_cut_off(void **state)
 {
 	const struct {
@@ -200,6 +219,7 @@ int main(void)
 		cmocka_unit_test(what_a_crash_has_cut_is_left_out_and_written_over),
 		cmocka_unit_test(record_of_a_newer_version_is_not_cut_off),
 		cmocka_unit_test(what_could_not_be_written_leaves_no_gap),
+		cmocka_unit_test(lack_of_descriptors_leaves_no_outdated_journal),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
