@@ -37,16 +37,16 @@ struct discover {
 	bool unsaved_removal; /* and the disk has a server that the list no longer has */
 };
 
-static const struct discover_kind *const kinds[] = { &discover_file, &discover_srv, &discover_etcd,
-						     &discover_kubernetes };
-
 static const struct discover_kind *source_kind_of(const struct discover_conf *conf)
 {
-	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-		if (kinds[i]->is_set(conf))
-			return kinds[i];
-	}
-	UNREACHABLE(); /* validation requires one source */
+	if (conf->file)
+		return &discover_file;
+	if (conf->srv)
+		return &discover_srv;
+	if (conf->etcd.set)
+		return &discover_etcd;
+	MUST(conf->kubernetes.set); /* validation requires one source */
+	return &discover_kubernetes;
 }
 
 /* ---- identity ---- */

@@ -133,15 +133,9 @@ static void srv_stop(void *arg)
 	OBJ_FREE(source);
 }
 
-static bool srv_is_set(const struct discover_conf *conf)
-{
-	return conf->srv != NULL;
-}
-
 const struct discover_kind discover_srv = {
 	.name = "srv",
 	.overlap = DISCOVER_OVERLAP_RESOLVED,
-	.is_set = srv_is_set,
 	.start = srv_start,
 	.stop = srv_stop,
 };

@@ -378,15 +378,9 @@ static int file_source_start(struct discover *discover, const struct discover_se
 	return 0;
 }
 
-static bool file_is_set(const struct discover_conf *conf)
-{
-	return conf->file != NULL;
-}
-
 const struct discover_kind discover_file = {
 	.name = "file",
 	.overlap = DISCOVER_OVERLAP_HEALTHY,
-	.is_set = file_is_set,
 	.start = file_source_start,
 	.stop = file_source_stop,
 };

@@ -316,15 +316,9 @@ static int etcd_start(struct discover *discover, const struct discover_setup *se
 	return registry_start(&etcd_kind, discover, setup, ret_source);
 }
 
-static bool etcd_is_set(const struct discover_conf *conf)
-{
-	return conf->etcd.set;
-}
-
 const struct discover_kind discover_etcd = {
 	.name = "etcd",
 	.overlap = DISCOVER_OVERLAP_NONE,
-	.is_set = etcd_is_set,
 	.start = etcd_start,
 	.stop = registry_stop,
 	.adopt = registry_adopt,

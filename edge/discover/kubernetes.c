@@ -533,15 +533,9 @@ static int kubernetes_start(struct discover *discover, const struct discover_set
 	return registry_start(&kubernetes_kind, discover, setup, ret_source);
 }
 
-static bool kubernetes_is_set(const struct discover_conf *conf)
-{
-	return conf->kubernetes.set;
-}
-
 const struct discover_kind discover_kubernetes = {
 	.name = "kubernetes",
 	.overlap = DISCOVER_OVERLAP_NONE,
-	.is_set = kubernetes_is_set,
 	.start = kubernetes_start,
 	.stop = registry_stop,
 	.adopt = registry_adopt,
