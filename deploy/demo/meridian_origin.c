@@ -246,8 +246,7 @@ static int demo_serve(struct demo_origin *origin, struct sock_registry *socks,
 		return r;
 	}
 	const struct listener_setup setup = { .name = "origin",
-					      .fds = &fd,
-					      .n_fds = 1,
+					      .fd = fd,
 					      .maker = &factory,
 					      .on_empty = on_demo_drained,
 					      .on_empty_arg = origin };

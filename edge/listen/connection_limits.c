@@ -84,15 +84,13 @@ bool listener_admit(struct listener *listener, int *fd, const _Atomic uint32_t *
 /* For a listening socket, tcpi_unacked is the length of the queue, and tcpi_sacked its limit. */
 bool listener_backlog_is_full(const struct listener *listener)
 {
-	for (size_t i = 0; !listener->draining && i < listener->n_sockets; i++) {
-		struct tcp_info info;
-		socklen_t len = sizeof(info);
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
 
-		if (getsockopt(listener->sockets[i].io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) ==
-			    0 &&
-		    info.tcpi_state == TCP_LISTEN &&
-		    info.tcpi_unacked > info.tcpi_sacked - info.tcpi_sacked / 8)
-			return true;
-	}
-	return false;
+	if (listener->draining || !listener->is_tcp)
+		return false;
+	if (getsockopt(listener->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
+		return false;
+	return info.tcpi_state == TCP_LISTEN &&
+	       info.tcpi_unacked > info.tcpi_sacked - info.tcpi_sacked / 8;
 }

@@ -403,18 +403,14 @@ static int pending_conn_begin(struct listener *listener, int fd, const struct ad
 
 /* ---- accepting ---- */
 
-static int listener_watch_sockets(struct listener *listener, bool accept)
+static int listener_watch_socket(struct listener *listener, bool accept)
 {
-	int r = 0;
-
-	for (size_t i = 0; i < listener->n_sockets && r == 0; i++)
-		r = loop_io_want(&listener->sockets[i].io, accept, false);
-	return r < 0 ? err_pass(r) : 0;
+	return listener->is_tcp ? err_pass(loop_io_want(&listener->io, accept, false)) : 0;
 }
 
 static void listener_back_off(struct listener *listener, int64_t ms)
 {
-	listener_watch_sockets(listener, false);
+	listener_watch_socket(listener, false);
 	loop_timer_set(&listener->backoff, mono_add_ms(loop_now(listener->maker->loop), ms));
 }
 
@@ -433,7 +429,7 @@ static void on_accept_backoff_over(void *arg)
 {
 	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
 
-	if (!listener->draining && listener_watch_sockets(listener, true) < 0)
+	if (!listener->draining && listener_watch_socket(listener, true) < 0)
 		listener_accept_failed(listener, -ENOMEM);
 }
 
@@ -486,12 +482,10 @@ static bool listener_accept_one(struct listener *listener, int listen_fd)
 
 static void on_listener_readable(void *arg)
 {
-	struct listen_socket *sock = arg;
-	struct listener *listener = sock->listener;
+	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
 
-	MUST(listener->kind == LISTENER_KIND);
 	for (int i = 0; i < MAX_ACCEPTS; i++) {
-		if (!listener_accept_one(listener, sock->io.fd))
+		if (!listener_accept_one(listener, listener->io.fd))
 			return;
 	}
 }
@@ -520,8 +514,7 @@ static void listener_apply_conf(struct listener *listener, const struct listener
 
 static void listener_free(struct listener *listener)
 {
-	for (size_t i = 0; i < listener->n_sockets; i++)
-		loop_io_stop(&listener->sockets[i].io);
+	loop_io_stop(&listener->io);
 	loop_timer_stop(&listener->backoff);
 	loop_undefer(listener->maker->loop, &listener->empty);
 	h1_servers_fini(&listener->http1);
@@ -530,13 +523,13 @@ static void listener_free(struct listener *listener)
 	OBJ_FREE(listener);
 }
 
-static void listen_socket_init(struct listener *listener, size_t i, int fd)
+static void listen_socket_init(struct listener *listener, int fd)
 {
-	struct listen_socket *sock = &listener->sockets[i];
 	const int on = 1;
 
-	sock->listener = listener;
-	loop_io_init(&sock->io, listener->maker->loop, fd, on_listener_readable, NULL, sock);
+	listener->is_tcp = true;
+	loop_io_init(&listener->io, listener->maker->loop, fd, on_listener_readable, NULL,
+		     listener);
 	/* Accepted sockets inherit it, which saves a system call each. Unix sockets ignore it. */
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
 }
@@ -544,12 +537,10 @@ static void listen_socket_init(struct listener *listener, size_t i, int fd)
 int listener_open(const struct listener_setup *setup, const struct listener_conf *conf,
 		  struct listener **ret_listener)
 {
-	MUST(setup->n_fds <= LISTENER_MAX_FDS && (!setup->is_quic || listener_quic));
-	struct listener *listener =
-		calloc(1, sizeof(*listener) + setup->n_fds * sizeof(struct listen_socket));
+	MUST(!setup->is_quic || listener_quic);
+	struct listener *listener = OBJ_NEW(struct listener, LISTENER_KIND);
 	if (!listener)
 		return err_new(-ENOMEM);
-	listener->kind = LISTENER_KIND;
 	listener->name = setup->name;
 	listener->maker = setup->maker;
 	listener->n_open = setup->n_open ? setup->n_open : &listener->n_open_local;
@@ -575,11 +566,10 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 					     .on_closed = on_client_conn_closed,
 					     .on_closed_arg = listener };
 	listener_apply_conf(listener, conf);
-	listener->n_sockets = setup->is_quic ? 0 : setup->n_fds;
-	for (size_t i = 0; i < listener->n_sockets; i++)
-		listen_socket_init(listener, i, setup->fds[i]);
+	if (!setup->is_quic)
+		listen_socket_init(listener, setup->fd);
 	int r = setup->is_quic ? listener_quic->open(listener, setup)
-			       : listener_watch_sockets(listener, true);
+			       : listener_watch_socket(listener, true);
 	if (r < 0) {
 		listener_free(listener);
 		return err_pass(r);
@@ -614,11 +604,11 @@ void listener_drain(struct listener *listener)
 	if (listener->draining)
 		return;
 	/* The clients in the accept queue already consider themselves connected. */
-	for (size_t i = 0; i < listener->n_sockets; i++)
-		on_listener_readable(&listener->sockets[i]);
+	if (listener->is_tcp)
+		on_listener_readable(listener);
 	listener->draining = true;
 	loop_timer_stop(&listener->backoff);
-	listener_watch_sockets(listener, false);
+	listener_watch_socket(listener, false);
 	h1_servers_drain(&listener->http1);
 	h2_servers_drain(&listener->http2);
 	if (listener->quic)

@@ -54,11 +54,8 @@ struct listener_conf {
 
 struct listener_setup {
 	const char *name; /* for logs; borrowed */
-	/* listening sockets, usually one; the array is copied, and the registry owns the
-	 * descriptors */
-	const int *fds;
-	size_t n_fds; /* at most LISTENER_MAX_FDS */
-	bool is_quic; /* it has one UDP socket, and needs `certs` */
+	int fd;           /* the listening socket, which the registry owns */
+	bool is_quic;     /* `fd` is a UDP socket, and it needs `certs` */
 	const struct exchange_factory
 		*maker;             /* borrowed; its loop, slab and metrics are used, too */
 	struct worker_context *ctx; /* borrowed, for the TCP relay; may be NULL without one */
@@ -77,7 +74,6 @@ struct listener_setup {
 	bool (*evict_quic)(void *arg, uint32_t min_client_conns);
 	void *on_empty_arg;
 };
-enum { LISTENER_MAX_FDS = 64 };
 
 /* False if the program was built without HTTP/3. Any thread. */
 bool listener_quic_is_built(void);

@@ -9,11 +9,6 @@
 
 #define LISTENER_KIND OBJ_KIND('l', 's', 't', 'n')
 
-struct listen_socket {
-	struct listener *listener;
-	struct loop_io io;
-};
-
 struct listener {
 	uint32_t kind;
 	const char *name;
@@ -39,8 +34,8 @@ struct listener {
 	struct rtt_sampler *sampler;
 	int max_fd;
 	struct refusals *refusals;
-	size_t n_sockets; /* TCP */
-	struct listen_socket sockets[];
+	bool is_tcp;
+	struct loop_io io; /* of the TCP socket */
 };
 
 /* Adds to the number of open connections. */

@@ -88,7 +88,7 @@ static int quic_listener_open(struct listener *listener, const struct listener_s
 	int r = h3_server_new(setup->maker, &listener->http3);
 	const struct quic_server_setup quic = { .name = setup->name,
 						.node = setup->ctx ? setup->ctx->node : NULL,
-						.fd = setup->fds[0],
+						.fd = setup->fd,
 						.loop = setup->maker->loop,
 						.slab = setup->maker->slab,
 						.metrics = setup->maker->metrics,
@@ -97,7 +97,6 @@ static int quic_listener_open(struct listener *listener, const struct listener_s
 						.protocol = &h3_protocol,
 						.protocol_arg = listener->http3 };
 
-	MUST(setup->n_fds == 1);
 	if (r == 0)
 		r = quic_server_open(&quic, &listener->quic);
 	if (r == 0)

@@ -259,8 +259,7 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 	loop_timer_init(&port->closing, worker->base.thread.loop, on_edge_port_closing, port);
 	const struct listener_setup setup = {
 		.name = port->name,
-		.fds = &port->fd,
-		.n_fds = 1,
+		.fd = port->fd,
 		.is_quic = is_quic,
 		.maker = &port->maker,
 		.ctx = &worker->ctx,

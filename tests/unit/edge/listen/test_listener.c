@@ -75,8 +75,7 @@ static void open_listener(struct world *world)
 {
 	const struct listener_setup setup = {
 		.name = "test",
-		.fds = &world->listen_fd,
-		.n_fds = 1,
+		.fd = world->listen_fd,
 		.maker = &world->maker,
 		.on_empty = on_empty,
 		.on_empty_arg = world,
