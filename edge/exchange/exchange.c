@@ -194,7 +194,7 @@ static enum close_reason identify_client(struct exchange *x)
 		return REASON_MISDIRECTED;
 	x->service = service_find(x->config->services, x->request->host, x->listener,
 				  x->config->scratch);
-	if (exchange_is_probe(x))
+	if (x->is_probe)
 		return probe_match_service(x);
 	if (!x->service)
 		return REASON_NO_SERVICE;
@@ -460,7 +460,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 	x->from_edge = conn_info_member(x->conn);
 	if (protocol_error == REASON_DONE)
 		probe_detect(x);
-	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !exchange_is_probe(x));
+	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !x->is_probe);
 	metric_move(ctx->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	exchange_lifetime_begin(x, source->max_age_ms, source->max_requests);
 	*ret_events = &request_events;

@@ -98,7 +98,7 @@ static bool request_is_plain_hit(const struct exchange *x, const struct http_hea
 void request_record_add(const struct exchange *x, const struct http_head *response,
 			int64_t duration_us)
 {
-	if (exchange_is_probe(x) || !x->ctx->recorder || !request_is_recorded(x))
+	if (x->is_probe || !x->ctx->recorder || !request_is_recorded(x))
 		return;
 	if (!request_is_plain_hit(x, response)) {
 		request_record_any(x, response, duration_us);

@@ -96,7 +96,7 @@ static bool only_if_cached(const struct exchange *x)
 static bool may_wait_for_peer(const struct exchange *x, enum inflight_source source)
 {
 	return x->peer_serve ? source == INFLIGHT_SECOND_CHOICE && !only_if_cached(x)
-			     : !exchange_is_probe(x);
+			     : !x->is_probe;
 }
 
 /* The request is already a waiter, so a change of the source wakes it. */
@@ -283,7 +283,7 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 		.timeouts = x->route->conf->merged_timeouts,
 		.route = relay_route(x),
 		.follows_reload = !x->head_sent, /* later slices must match the first */
-		.is_probe = exchange_is_probe(x),
+		.is_probe = x->is_probe,
 		.rules = lookup->rules,
 		.inflight = inflight,
 		.key = &lookup->key,
@@ -703,7 +703,7 @@ void lookup_count(const struct exchange *x)
 {
 	const unsigned misses = 1U << LOOKUP_MISS | 1U << LOOKUP_PASS | 1U << LOOKUP_BYPASS;
 
-	if (!x->lookup || x->peer_serve || exchange_is_probe(x))
+	if (!x->lookup || x->peer_serve || x->is_probe)
 		return;
 	enum lookup_outcome result = lookup_result(x->lookup);
 	metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_CACHE_NONE + result, 1);

@@ -151,7 +151,7 @@ static bool is_trusted_probe(const struct exchange *x)
 {
 	const struct http_head *request = x->request;
 
-	if (!exchange_is_probe(x) || x->is_check)
+	if (!x->is_probe || x->is_check)
 		return x->is_check;
 	return request->body == HTTP_BODY_NONE && !request->upgrade.len &&
 	       !http_head_find(request, HTTP_NAME_AUTHORIZATION) &&

@@ -196,7 +196,7 @@ enum exchange_step step_fetch(struct exchange *x)
 		.pool = x->pool,
 		.route = relay_route(x),
 		.follows_reload = x->lookup != NULL, /* it may have waited for another fetch */
-		.is_probe = exchange_is_probe(x),
+		.is_probe = x->is_probe,
 		.pool_req = sticky_pool_request(x, x->pool),
 		.timeouts = x->route->conf->merged_timeouts,
 		.request = x->upstream,

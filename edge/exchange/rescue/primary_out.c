@@ -249,7 +249,7 @@ static enum primary_need need_of(const struct exchange *x)
 
 enum close_reason primary_out_begin(struct exchange *x)
 {
-	if (!x->config->rescue_targets || exchange_is_probe(x))
+	if (!x->config->rescue_targets || x->is_probe)
 		return REASON_DONE;
 	enum primary_way way = route_of(x)->way;
 

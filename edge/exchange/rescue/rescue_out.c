@@ -73,7 +73,7 @@ static bool rescue_may_retry(const struct exchange *x, enum close_reason reason,
 static bool rescue_out_is_required(const struct exchange *x)
 {
 	return rescue_targets_is_passive(x->config->rescue_targets, exchange_service_at(x)) &&
-	       !x->from_edge && x->service->conf->rescue && !exchange_is_probe(x);
+	       !x->from_edge && x->service->conf->rescue && !x->is_probe;
 }
 
 /* A client with a session at an origin cannot send some of its requests elsewhere. */

@@ -20,7 +20,7 @@ static bool route_survives_guards(const struct exchange *x)
 
 bool rescue_request_is_possible(const struct exchange *x)
 {
-	return x->request->authority.len && !exchange_is_probe(x) &&
+	return x->request->authority.len && !x->is_probe &&
 	       (!x->guards || route_survives_guards(x));
 }
 

@@ -60,7 +60,7 @@ struct exchange {
 	bool needs_peer;     /* it has waited for another edge's cache */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
 	bool has_primary;    /* its service's `primary` applies to it */
-	bool is_probe;       /* see exchange_is_probe() */
+	bool is_probe;       /* an HTTP probe from a member of this cluster, or a rollout check */
 	bool is_check;       /* a rollout check from this process, not a client's request */
 	bool is_local;       /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
@@ -108,11 +108,6 @@ bool exchange_has_connection_auth(const struct exchange *x);
 /* Closes the client's connection gracefully, as responder_ops.retire. If it returns true, `cause`
  * (EDGE_METRIC_RETIRED_*) has counted it. Another edge's connection is left alone. */
 bool exchange_retire(struct exchange *x, enum edge_metric cause);
-/* Is the request an HTTP probe from a member of this cluster, or a rollout check? */
-static inline bool exchange_is_probe(const struct exchange *x)
-{
-	return x->is_probe;
-}
 struct match_request exchange_match_request(const struct exchange *x);
 /* The current values for variables and logs, borrowed from the exchange. */
 void exchange_info(const struct exchange *x, struct request_info *ret_info);

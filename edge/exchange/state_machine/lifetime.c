@@ -13,8 +13,7 @@ enum { NO_ORIGIN_MIN_AGE_MS = 10000 };
 
 static bool exchange_is_traffic(const struct exchange *x)
 {
-	return x->service && !exchange_is_probe(x) && !x->peer_serve &&
-	       x->reason != REASON_RESCUE_DECLINED;
+	return x->service && !x->is_probe && !x->peer_serve && x->reason != REASON_RESCUE_DECLINED;
 }
 
 /* gRPC clients retry after UNAVAILABLE, but not after a reset. False: the stream must be reset. */

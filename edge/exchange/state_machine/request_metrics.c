@@ -33,7 +33,7 @@ void request_metrics_count(const struct exchange *x, int64_t duration_us)
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
 	if (status == 101)
 		metric_move(metrics, EDGE_METRIC_TUNNELS_OPEN, -1);
-	if (exchange_is_probe(x)) {
+	if (x->is_probe) {
 		count_probe(x, is_final ? status / 100 : 0);
 		return;
 	}

@@ -66,7 +66,7 @@ static float sampled_weight(struct exchange *x, enum outcome_class class)
 	struct outcome_rate *rate =
 		&x->config->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
 	float weight = outcome_recorder_selects(x->ctx->outcomes, rate, &x->ctx->rng);
-	return weight > 0 && !exchange_is_probe(x) ? weight : 0;
+	return weight > 0 && !x->is_probe ? weight : 0;
 }
 
 /* ---- results ---- */

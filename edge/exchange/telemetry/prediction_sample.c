@@ -16,8 +16,7 @@ void prediction_sample_add(const struct exchange *x, const struct http_head *hea
 	struct guard_request guards;
 	struct request_info info;
 
-	if (!x->service || x->from_edge || exchange_is_probe(x) ||
-	    http01_is_token_path(x->request->path)) {
+	if (!x->service || x->from_edge || x->is_probe || http01_is_token_path(x->request->path)) {
 		sampler_add(&x->ctx->sampler, key, SPAN_NONE);
 		return;
 	}

@@ -44,7 +44,7 @@ static void export_span(const struct exchange *x)
 	/* Durations use the loop's clock, which does not advance during an iteration. */
 	record->ended_us = wall_read_us() - mono_diff_us(mono_read(), loop_now(x->ctx->loop));
 	record->histogram =
-		info.status == 101 || exchange_is_probe(x)
+		info.status == 101 || x->is_probe
 			? (struct metric_series){ .group = NULL }
 			: metric_series_of(exchange_service_metrics(x), EDGE_METRIC_REQUEST_TIME);
 	trace_ring_commit(record);
