@@ -102,14 +102,6 @@ static struct cache_conf *store_named(const struct edge_conf *edge, const char *
 	return NULL;
 }
 
-static void cache_header_names_check(struct conf *conf, const char *const *names, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (names[i] && !http_token_is_valid(span_str(names[i])))
-			conf_error(conf, &names[i], "\"%s\" is not a valid header name", names[i]);
-	}
-}
-
 /* ---- names in `key` ---- */
 
 #define CACHE_IS_OFF "the route caches nothing"
@@ -314,10 +306,10 @@ void cache_check(struct conf *conf, const struct edge_conf *edge,
 	if (cache->slice_bytes && cache->slice_bytes < CACHE_SLICE_MIN_BYTES)
 		conf_error(conf, &cache->slice_bytes,
 			   "expected at least 64KiB, or 0 to disable slices");
-	cache_header_names_check(conf, cache->key.headers, cache->key.n_headers);
+	token_list_check(conf, cache->key.headers, cache->key.n_headers, "header name");
 	service->routes[route - service->routes].cache.is_off = cache_key_check(conf, &cache->key);
-	cache_header_names_check(conf, cache->ignore, cache->n_ignore);
-	cache_header_names_check(conf, cache->targets, cache->n_targets);
+	token_list_check(conf, cache->ignore, cache->n_ignore, "header name");
+	token_list_check(conf, cache->targets, cache->n_targets, "header name");
 	size_t n_errors = conf_n_errors(conf);
 	for (size_t i = 0; i < cache->n_bypass; i++)
 		template_check(conf, &cache->bypass[i]);

@@ -302,37 +302,6 @@ static void closing_audit(struct pool_audit *audit, const struct origin_summary 
 	IGNORED(audit, close_on_down, "close_on_down");
 }
 
-static void pool_use_add(struct conf *conf, struct name_set **used, const char *pool)
-{
-	if (pool)
-		name_set_add(conf, used, span_str(pool));
-}
-
-static void http_uses_add(struct conf *conf, const struct edge_conf *edge, struct name_set **used)
-{
-	for (size_t i = 0; i < edge->n_guards; i++)
-		pool_use_add(conf, used, edge->guards[i].forward_auth.pool);
-	for (size_t i = 0; i < edge->n_services; i++) {
-		for (size_t j = 0; j < edge->services[i].n_routes; j++) {
-			const struct route_conf *route = &edge->services[i].routes[j];
-			pool_use_add(conf, used, route->proxy.pool);
-			pool_use_add(conf, used, route->mirror.pool);
-			for (size_t k = 0; k < route->proxy.split.n_parts; k++)
-				pool_use_add(conf, used, route->proxy.split.parts[k].pool);
-		}
-	}
-}
-
-static void tcp_uses_add(struct conf *conf, const struct edge_conf *edge, struct name_set **used)
-{
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		const struct tcp_conf *tcp = &edge->listeners[i].tcp;
-		pool_use_add(conf, used, tcp->pool);
-		for (size_t j = 0; j < tcp->n_routes; j++)
-			pool_use_add(conf, used, tcp->routes[j].pool);
-	}
-}
-
 /* ---- all pools ---- */
 
 static void pool_audit(struct pool_audit *audit, bool serves_http, bool serves_tcp)
@@ -370,8 +339,7 @@ void pools_warn(struct conf *conf, const struct edge_conf *edge)
 
 	if (conf_read_text(SPAN_LIT("name: defaults"), "", &pool_section, &minimal, &defaults) < 0)
 		return; /* out of memory */
-	http_uses_add(conf, edge, &http);
-	tcp_uses_add(conf, edge, &tcp);
+	pool_uses_collect(conf, edge, &http, &tcp);
 	for (size_t i = 0; i < edge->n_pools; i++) {
 		struct pool_audit audit = { conf, &edge->pools[i], defaults, NULL };
 		struct span name = span_str(audit.pool->name);

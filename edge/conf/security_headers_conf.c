@@ -41,15 +41,6 @@ const struct conf_section cookies_section = {
 };
 /* clang-format on */
 
-static void http_tokens_check(struct conf *conf, const char *const *words, size_t n,
-			      const char *what)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (words[i] && !http_token_is_valid(span_str(words[i])))
-			conf_error(conf, &words[i], "\"%s\" is not a valid %s", words[i], what);
-	}
-}
-
 static void cors_check(struct conf *conf, const struct cors_conf *cors)
 {
 	for (size_t i = 0; i < cors->n_origins; i++) {
@@ -70,9 +61,9 @@ static void cors_check(struct conf *conf, const struct cors_conf *cors)
 	if (cors->set && cors->n_origins == 0)
 		conf_error(conf, &cors->origins, "expected at least one origin");
 	spelling_fix_methods(cors->methods, cors->n_methods);
-	http_tokens_check(conf, cors->methods, cors->n_methods, "method");
-	http_tokens_check(conf, cors->headers, cors->n_headers, "header name");
-	http_tokens_check(conf, cors->expose, cors->n_expose, "header name");
+	token_list_check(conf, cors->methods, cors->n_methods, "method");
+	token_list_check(conf, cors->headers, cors->n_headers, "header name");
+	token_list_check(conf, cors->expose, cors->n_expose, "header name");
 }
 
 void security_headers_check(struct conf *conf, const struct header_policy_conf *security)
@@ -80,7 +71,7 @@ void security_headers_check(struct conf *conf, const struct header_policy_conf *
 	const struct cookies_conf *cookies = &security->cookies;
 
 	cors_check(conf, &security->cors);
-	http_tokens_check(conf, cookies->except, cookies->n_except, "cookie name");
+	token_list_check(conf, cookies->except, cookies->n_except, "cookie name");
 	if (cookies->same_site == COOKIES_CROSS_SITE && !cookies->secure)
 		conf_error(conf, &cookies->same_site,
 			   "browsers reject SameSite=None without Secure: add \"secure: true\"");

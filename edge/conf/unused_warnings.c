@@ -12,6 +12,30 @@ static void used_name_add(struct conf *conf, struct name_set **used, const char 
 		(void)name_set_add(conf, used, span_str(name));
 }
 
+void pool_uses_collect(struct conf *conf, const struct edge_conf *edge, struct name_set **http,
+		       struct name_set **tcp)
+{
+	for (size_t i = 0; i < edge->n_guards; i++)
+		used_name_add(conf, http, edge->guards[i].forward_auth.pool);
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t j = 0; j < edge->services[i].n_routes; j++) {
+			const struct route_conf *route = &edge->services[i].routes[j];
+
+			used_name_add(conf, http, route->proxy.pool);
+			used_name_add(conf, http, route->mirror.pool);
+			for (size_t k = 0; k < route->proxy.split.n_parts; k++)
+				used_name_add(conf, http, route->proxy.split.parts[k].pool);
+		}
+	}
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct tcp_conf *proxy = &edge->listeners[i].tcp;
+
+		used_name_add(conf, tcp, proxy->pool);
+		for (size_t k = 0; k < proxy->n_routes; k++)
+			used_name_add(conf, tcp, proxy->routes[k].pool);
+	}
+}
+
 static void service_uses_add(struct conf *conf, const struct service_conf *service,
 			     struct name_set **pools, struct name_set **stores)
 {
@@ -20,15 +44,8 @@ static void service_uses_add(struct conf *conf, const struct service_conf *servi
 	for (size_t i = 0; i < service->n_required_pools; i++)
 		used_name_add(conf, pools, service->required_pools[i]);
 	used_name_add(conf, pools, service->primary.pool);
-	for (size_t i = 0; i < service->n_routes; i++) {
-		const struct route_conf *route = &service->routes[i];
-
-		used_name_add(conf, stores, route->cache.store);
-		used_name_add(conf, pools, route->proxy.pool);
-		used_name_add(conf, pools, route->mirror.pool);
-		for (size_t k = 0; k < route->proxy.split.n_parts; k++)
-			used_name_add(conf, pools, route->proxy.split.parts[k].pool);
-	}
+	for (size_t i = 0; i < service->n_routes; i++)
+		used_name_add(conf, stores, service->routes[i].cache.store);
 }
 
 static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct name_set *used)
@@ -89,15 +106,7 @@ void unused_warn(struct conf *conf, const struct edge_conf *edge)
 
 	for (size_t i = 0; i < edge->n_services; i++)
 		service_uses_add(conf, &edge->services[i], &pools, &stores);
-	for (size_t i = 0; i < edge->n_guards; i++)
-		used_name_add(conf, &pools, edge->guards[i].forward_auth.pool);
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		const struct tcp_conf *tcp = &edge->listeners[i].tcp;
-
-		used_name_add(conf, &pools, tcp->pool);
-		for (size_t k = 0; k < tcp->n_routes; k++)
-			used_name_add(conf, &pools, tcp->routes[k].pool);
-	}
+	pool_uses_collect(conf, edge, &pools, &pools);
 	for (size_t i = 0; i < edge->n_pools; i++) {
 		if (!name_set_has(pools, span_str(edge->pools[i].name)))
 			conf_warn(conf, &edge->pools[i].name,

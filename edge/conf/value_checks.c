@@ -118,6 +118,14 @@ void upgrade_protocol_check(struct conf *conf, const char *const *protocol)
 			   "expected a protocol such as \"websocket\" or \"name/version\"");
 }
 
+void token_list_check(struct conf *conf, const char *const *words, size_t n, const char *what)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (words[i] && !http_token_is_valid(span_str(words[i])))
+			conf_error(conf, &words[i], "\"%s\" is not a valid %s", words[i], what);
+	}
+}
+
 void tls_versions_check(struct conf *conf, const int *min_version, const int *max_version)
 {
 	if (*min_version > *max_version)
