@@ -223,8 +223,7 @@ static const char *path_plain_directories(struct conf *conf, const char *path)
 
 	while (len > 1 && path[len - 1] != '/')
 		len--;
-	char *copy = conf_alloc(conf, len + 1);
-	return copy ? memcpy(copy, path, len) : "/";
+	return value_text_copy(conf, span_of(path, len)) ?: "/";
 }
 
 /* routes_warn() reports this for a route that does not restrict. */

@@ -8,21 +8,12 @@
 #include <ctype.h>
 
 #include "core/base/obj.h"
+#include "edge/conf/conf_priv.h"
 #include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
 
 #define NEVER_MATCHES "the route serves no request"
 #define USE_VARIABLE  "to test the client's spelling, use `$path` in `match.variables`"
-
-/* Returns NULL if out of memory. */
-static const char *path_text_keep(struct conf *conf, struct span text)
-{
-	char *copy = text.at ? conf_alloc(conf, text.len + 1) : NULL;
-
-	if (copy)
-		*(char *)mempcpy(copy, text.at, text.len) = '\0';
-	return copy;
-}
 
 /* A prefix may end inside a segment: "/." matches "/.git". */
 static bool path_has_removed_segment(const char *path, bool is_exact)
@@ -39,8 +30,8 @@ static void route_path_decode(struct conf *conf, struct route_path_conf *path)
 
 	arena_init(&arena, SIZE_MAX / 2); /* bounded by the configuration */
 	struct span decoded = path_decode(span_str(*text), &arena);
-	path->encoded = path_text_keep(conf, uri_encode(span_str(*text), URI_PATH, &arena));
-	path->decoded = path_text_keep(conf, decoded);
+	path->encoded = value_text_copy(conf, uri_encode(span_str(*text), URI_PATH, &arena));
+	path->decoded = value_text_copy(conf, decoded);
 	if (!path->decoded || !path->encoded) {
 		conf_error(conf, text, "out of memory");
 	} else if (strlen(path->decoded) < decoded.len) {

@@ -133,16 +133,11 @@ void tls_versions_check(struct conf *conf, const int *min_version, const int *ma
 			   "`min_version` is above `max_version`: change one of them");
 }
 
-/* Returns NULL if out of memory, which `conf` records. */
-static char *spelling_copy(struct conf *conf, const char *text, size_t len)
+char *value_text_copy(struct conf *conf, struct span text)
 {
-	char *copy = conf_alloc(conf, len + 1);
+	char *copy = text.at ? conf_alloc(conf, text.len + 1) : NULL;
 
-	if (copy) {
-		memcpy(copy, text, len);
-		copy[len] = '\0';
-	}
-	return copy;
+	return copy ? memcpy(copy, text.at, text.len) : NULL;
 }
 
 void spelling_fix_host(struct conf *conf, const char **host)
@@ -151,7 +146,7 @@ void spelling_fix_host(struct conf *conf, const char **host)
 
 	if (len > 1 && (*host)[len - 1] == '.' && isalnum((unsigned char)(*host)[len - 2]))
 		len--;
-	char *copy = spelling_copy(conf, *host, len);
+	char *copy = value_text_copy(conf, span_of(*host, len));
 	for (size_t i = 0; copy && i < len; i++)
 		copy[i] = (char)tolower((unsigned char)copy[i]);
 	*host = copy ?: *host;
@@ -163,7 +158,8 @@ void spelling_fix_prefix(struct conf *conf, const char **prefix)
 
 	/* ".*" is a regular expression, and gets a warning. */
 	if (star && star > *prefix && star[-1] != '.' && !star[strspn(star, "*")])
-		*prefix = spelling_copy(conf, *prefix, (size_t)(star - *prefix)) ?: *prefix;
+		*prefix = value_text_copy(conf, span_of(*prefix, (size_t)(star - *prefix)))
+				  ?: *prefix;
 }
 
 void spelling_fix_methods(const char **methods, size_t n)
