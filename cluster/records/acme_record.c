@@ -37,11 +37,7 @@ bool acme_is_answer(const char *text)
 
 bool acme_region_is_among(const char *region, const char *const *regions, size_t n)
 {
-	for (size_t i = 0; i < n; i++) {
-		if (span_eq(span_str(regions[i]), span_str(region)))
-			return true;
-	}
-	return n == 0;
+	return n == 0 || span_in(span_str(region), regions, n);
 }
 
 /* ---- encoding ---- */

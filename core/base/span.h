@@ -43,6 +43,15 @@ static inline bool span_ieq(struct span a, struct span b)
 	       (a.len == 0 || strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0);
 }
 
+/* Bytewise, as strcmp(): a prefix sorts first. */
+static inline int span_compare(struct span a, struct span b)
+{
+	size_t len = a.len < b.len ? a.len : b.len;
+	int order = len ? memcmp(a.at, b.at, len) : 0;
+
+	return order ? order : (a.len > b.len) - (a.len < b.len);
+}
+
 static inline bool span_starts(struct span s, struct span prefix)
 {
 	return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.at, prefix.at, prefix.len) == 0);
@@ -115,6 +124,34 @@ static inline bool span_list_has(struct span list, struct span item)
 {
 	for (struct span one; span_cut(&list, ',', &one);) {
 		if (span_eq(one, item))
+			return true;
+	}
+	return false;
+}
+
+static inline bool span_in(struct span s, const char *const *strings, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (span_eq(s, span_str(strings[i])))
+			return true;
+	}
+	return false;
+}
+
+static inline bool span_in_nocase(struct span s, const char *const *strings, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (span_ieq(s, span_str(strings[i])))
+			return true;
+	}
+	return false;
+}
+
+/* NULL, such as an invalid value of a configuration, equals nothing on either side. */
+static inline bool string_in(const char *s, const char *const *strings, size_t n)
+{
+	for (size_t i = 0; s && i < n; i++) {
+		if (strings[i] && strcmp(s, strings[i]) == 0)
 			return true;
 	}
 	return false;

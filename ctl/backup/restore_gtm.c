@@ -370,10 +370,8 @@ static bool is_restored_state_file(const char *name)
 #undef X
 	};
 
-	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-		if (strcmp(name, names[i]) == 0)
-			return true;
-	}
+	if (string_in(name, names, ARRAY_LEN(names)))
+		return true;
 	return span_starts(span_str(name), SPAN_LIT("state/updates/")) ||
 	       span_starts(span_str(name), SPAN_LIT("state/dnssec/"));
 }

@@ -236,11 +236,7 @@ static int fill_url(struct defaults *ctx)
 
 static bool is_target_member(const struct drill *drill, const char *name)
 {
-	for (size_t i = 0; i < drill->target.n_members; i++) {
-		if (span_eq(span_str(drill->target.members[i]), span_str(name)))
-			return true;
-	}
-	return false;
+	return span_in(span_str(name), drill->target.members, drill->target.n_members);
 }
 
 /* Adds the GTMs that are targets, or the others. One slot is reserved for the others. */

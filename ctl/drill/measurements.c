@@ -64,11 +64,8 @@ static uint8_t record_find_region(const struct record *record, const char *name)
 
 static bool observer_allows(const struct drill_observer *observer, const char *region)
 {
-	for (size_t i = 0; i < observer->n_regions; i++) {
-		if (strcmp(observer->regions[i], region) == 0)
-			return true;
-	}
-	return observer->n_regions == 0;
+	return observer->n_regions == 0 ||
+	       string_in(region, observer->regions, observer->n_regions);
 }
 
 static bool record_grow(struct record *record)

@@ -175,11 +175,7 @@ void check_list_validate(struct conf *conf, const struct check_list *list)
 
 bool check_applies_in(const struct rollout_check *check, const char *region)
 {
-	for (size_t i = 0; i < check->n_regions; i++) {
-		if (strcmp(check->regions[i], region) == 0)
-			return true;
-	}
-	return check->n_regions == 0;
+	return check->n_regions == 0 || string_in(region, check->regions, check->n_regions);
 }
 
 bool check_list_applies_in(const struct check_list *list, const char *region)

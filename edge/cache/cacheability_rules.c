@@ -237,11 +237,7 @@ bool cache_rules_no_store(const struct cache_rules *rules, void *info, struct ar
 
 bool cache_rules_ignore(const struct cache_rules *rules, struct span name)
 {
-	for (size_t i = 0; i < rules->conf->n_ignore; i++) {
-		if (span_ieq(span_str(rules->conf->ignore[i]), name))
-			return true;
-	}
-	return false;
+	return span_in_nocase(name, rules->conf->ignore, rules->conf->n_ignore);
 }
 
 /* Joins all headers of one name. Returns an empty span if there are none or they do not fit. */

@@ -21,13 +21,6 @@ static bool is_preference_header(struct span name)
 	       span_eq(name, SPAN_LIT("accept-charset"));
 }
 
-static int span_compare(struct span a, struct span b)
-{
-	int order = memcmp(a.at, b.at, MIN(a.len, b.len));
-
-	return order ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 /* Returns false if the array is full. */
 static bool vary_insert_sorted(struct span *members, size_t *n, size_t max, struct span member)
 {

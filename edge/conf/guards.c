@@ -112,28 +112,19 @@ void guard_ignored_warn(struct conf *conf, const void *value, const char *key, c
 		conf_warn(conf, value, "`%s` has no effect without %s; remove it", key, needs);
 }
 
-static bool guard_list_has(const char *const *names, size_t n, const char *name)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (names[i] && strcmp(names[i], name) == 0)
-			return true;
-	}
-	return false;
-}
-
 static bool guard_is_used(const struct edge_conf *edge, const char *name)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (guard_list_has(edge->listeners[i].guards, edge->listeners[i].n_guards, name))
+		if (string_in(name, edge->listeners[i].guards, edge->listeners[i].n_guards))
 			return true;
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
-		if (guard_list_has(service->guards, service->n_guards, name))
+		if (string_in(name, service->guards, service->n_guards))
 			return true;
 		for (size_t k = 0; k < service->n_routes; k++) {
 			const struct route_conf *route = &service->routes[k];
-			if (guard_list_has(route->guards, route->n_guards, name))
+			if (string_in(name, route->guards, route->n_guards))
 				return true;
 		}
 	}

@@ -88,11 +88,7 @@ static bool is_reserved_health_header(struct span name)
 	static const char *const reserved[] = { "host", "connection", "content-length",
 						"transfer-encoding" };
 
-	for (size_t i = 0; i < ARRAY_LEN(reserved); i++) {
-		if (span_ieq(name, span_str(reserved[i])))
-			return true;
-	}
-	return false;
+	return span_in_nocase(name, reserved, ARRAY_LEN(reserved));
 }
 
 static void health_host_check(struct conf *conf, const char *const *host)

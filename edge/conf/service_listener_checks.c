@@ -172,27 +172,17 @@ void service_listeners_warn(struct conf *conf, const struct edge_conf *edge)
 	}
 }
 
-static bool name_list_has(const char *const *names, size_t n, const char *name)
-{
-	for (size_t i = 0; name && i < n; i++) {
-		if (strcmp(names[i], name) == 0)
-			return true;
-	}
-	return false;
-}
-
 static bool listener_skips_guards(const struct listener_section *listener,
 				  const struct service_conf *service)
 {
 	const struct tcp_conf *tcp = &listener->tcp;
-	bool uses_pool = name_list_has(service->pools, service->n_pools, tcp->pool),
+	bool uses_pool = string_in(tcp->pool, service->pools, service->n_pools),
 	     lacks_guard = false;
 
 	for (size_t i = 0; i < tcp->n_routes; i++)
-		uses_pool |= name_list_has(service->pools, service->n_pools, tcp->routes[i].pool);
+		uses_pool |= string_in(tcp->routes[i].pool, service->pools, service->n_pools);
 	for (size_t i = 0; i < service->n_guards; i++)
-		lacks_guard |=
-			!name_list_has(listener->guards, listener->n_guards, service->guards[i]);
+		lacks_guard |= !string_in(service->guards[i], listener->guards, listener->n_guards);
 	return uses_pool && lacks_guard;
 }
 

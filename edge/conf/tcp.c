@@ -38,12 +38,7 @@ enum { PROTOCOL_MAX_BYTES = 255 };
 static bool alpn_covers(const struct tcp_route_conf *wide, const struct tcp_route_conf *narrow)
 {
 	for (size_t i = 0; wide->n_alpn && i < narrow->n_alpn; i++) {
-		size_t k = 0;
-
-		while (k < wide->n_alpn &&
-		       !span_eq(span_str(wide->alpn[k]), span_str(narrow->alpn[i])))
-			k++;
-		if (k == wide->n_alpn)
+		if (!span_in(span_str(narrow->alpn[i]), wide->alpn, wide->n_alpn))
 			return false;
 	}
 	return wide->n_alpn == 0 || narrow->n_alpn > 0;

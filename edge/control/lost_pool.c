@@ -16,21 +16,12 @@ struct pool_user {
 	const struct tcp_conf *tcp;
 };
 
-static bool names_include(const char *const *names, size_t n, const char *name)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (span_eq(span_str(names[i]), span_str(name)))
-			return true;
-	}
-	return false;
-}
-
 static bool guards_use_pool(const struct edge_conf *edge, const char *const *names, size_t n,
 			    const char *pool)
 {
 	for (size_t i = 0; n && i < edge->n_guards; i++) {
 		if (span_eq(span_str(edge->guards[i].forward_auth.pool), span_str(pool)) &&
-		    names_include(names, n, edge->guards[i].name))
+		    string_in(edge->guards[i].name, names, n))
 			return true;
 	}
 	return false;
@@ -42,8 +33,8 @@ static bool user_has_pool(const struct pool_user *user, const char *pool)
 	const struct route_conf *route = user->route;
 
 	if (service)
-		return names_include(service->pools, service->n_pools, pool) ||
-		       names_include(service->required_pools, service->n_required_pools, pool) ||
+		return string_in(pool, service->pools, service->n_pools) ||
+		       string_in(pool, service->required_pools, service->n_required_pools) ||
 		       guards_use_pool(user->edge, service->guards, service->n_guards, pool);
 	MUST(route || user->tcp);
 	bool is_used =

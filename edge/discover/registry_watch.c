@@ -159,11 +159,9 @@ static int compare_entry_keys(const void *a, const void *b)
 {
 	const struct registry_entry *first = *(const struct registry_entry *const *)a;
 	const struct registry_entry *second = *(const struct registry_entry *const *)b;
-	struct span one = span_of(first->key, first->hh.keylen);
-	struct span two = span_of(second->key, second->hh.keylen);
-	int by_bytes = memcmp(one.at, two.at, MIN(one.len, two.len));
 
-	return by_bytes ? by_bytes : (one.len > two.len) - (one.len < two.len);
+	return span_compare(span_of(first->key, first->hh.keylen),
+			    span_of(second->key, second->hh.keylen));
 }
 
 int registry_entries_read(const struct registry_entries *entries, struct origin_conf **ret_servers)

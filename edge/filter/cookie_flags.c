@@ -36,11 +36,7 @@ static bool cookie_is_excepted(const struct cookies_conf *conf, struct span cook
 {
 	struct span name = attribute_name(span_first(cookie, span_find(cookie, ';')));
 
-	for (size_t i = 0; i < conf->n_except; i++) {
-		if (span_eq(name, span_str(conf->except[i])))
-			return true;
-	}
-	return false;
+	return span_in(name, conf->except, conf->n_except);
 }
 
 /* The last SameSite attribute should win, but clients cannot be relied on to implement that. */

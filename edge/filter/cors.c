@@ -38,15 +38,6 @@ static char *cors_join(const char *const *items, size_t n)
 	return copy;
 }
 
-static bool has_wildcard(const char *const *items, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (strcmp(items[i], "*") == 0)
-			return true;
-	}
-	return false;
-}
-
 int cors_new(const struct cors_conf *conf, struct cors **ret_cors)
 {
 	struct cors *cors = calloc(1, sizeof(*cors));
@@ -54,8 +45,8 @@ int cors_new(const struct cors_conf *conf, struct cors **ret_cors)
 	if (!cors)
 		return err_new(-ENOMEM);
 	cors->conf = conf;
-	cors->all_origins = has_wildcard(conf->origins, conf->n_origins);
-	cors->all_headers = has_wildcard(conf->headers, conf->n_headers);
+	cors->all_origins = string_in("*", conf->origins, conf->n_origins);
+	cors->all_headers = string_in("*", conf->headers, conf->n_headers);
 	cors->methods = cors_join(conf->methods, conf->n_methods);
 	cors->headers = cors_join(conf->headers, conf->n_headers);
 	cors->expose = cors_join(conf->expose, conf->n_expose);

@@ -44,10 +44,8 @@ static bool param_is_unambiguous(struct span part, struct span name)
 
 static bool param_is_signed(const struct signed_conf *conf, struct span part, struct span name)
 {
-	for (size_t i = 0; i < conf->n_parameters; i++) {
-		if (span_eq(name, span_str(conf->parameters[i])))
-			return true;
-	}
+	if (span_in(name, conf->parameters, conf->n_parameters))
+		return true;
 	return !conf->parameters_set || !param_is_unambiguous(part, name);
 }
 

@@ -184,10 +184,8 @@ static bool is_unknown_coding(const struct h1_special *special)
 
 	if (special->n_codings != 1 || special->n_lengths || !http_is_token(coding))
 		return false;
-	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-		if (span_ieq(coding, span_str(known[i])))
-			return false;
-	}
+	if (span_in_nocase(coding, known, ARRAY_LEN(known)))
+		return false;
 	for (size_t i = 0; i + chunked.len <= coding.len; i++) {
 		if (span_ieq(span_first(span_from(coding, i), chunked.len), chunked))
 			return false;

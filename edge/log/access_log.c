@@ -378,11 +378,7 @@ bool access_log_rules_lack_weight(const struct access_log_rules *rules)
 
 static bool logs_service(const struct access_log_conf *conf, const char *service)
 {
-	for (size_t i = 0; service && i < conf->n_services; i++) {
-		if (strcmp(conf->services[i], service) == 0)
-			return true;
-	}
-	return conf->n_services == 0;
+	return conf->n_services == 0 || string_in(service, conf->services, conf->n_services);
 }
 
 /* A response that fails after its head was sent has a success status, so its reason counts too. */

@@ -680,10 +680,8 @@ static bool variable_varies(const struct var_def *def, struct span rest)
 	};
 	uint64_t number;
 
-	for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-		if (strcmp(def->name, others[i]) == 0)
-			return false;
-	}
+	if (string_in(def->name, others, ARRAY_LEN(others)))
+		return false;
 	/* Numbered captures come from the path. */
 	return !strstr(def->name, "capture_*") || !span_to_u64(rest, UINT32_MAX, &number);
 }

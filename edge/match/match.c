@@ -204,11 +204,7 @@ static bool match_method(const struct match *match, const struct http_head *head
 		return false;
 	if (head->method != HTTP_METHOD_OTHER)
 		return true;
-	for (size_t i = 0; i < conf->n_methods; i++) {
-		if (span_eq(span_str(conf->methods[i]), head->method_text))
-			return true;
-	}
-	return false;
+	return span_in(head->method_text, conf->methods, conf->n_methods);
 }
 
 static bool match_client_scheme(const struct match_conf *conf, bool secure)

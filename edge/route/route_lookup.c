@@ -176,14 +176,6 @@ static int route_init(struct route *route, const struct route_pools *pools)
 
 /* ---- sorting ---- */
 
-static int compare_spans(struct span a, struct span b)
-{
-	size_t n = MIN(a.len, b.len);
-	int r = n ? memcmp(a.at, b.at, n) : 0;
-
-	return r ? r : (a.len > b.len) - (a.len < b.len);
-}
-
 static int compare_positions(const struct route *a, const struct route *b)
 {
 	return (a > b) - (a < b);
@@ -203,7 +195,7 @@ static int compare_routes(const void *left, const void *right)
 	if (a_regex != b_regex)
 		return a_regex ? 1 : -1;
 	if (!a_regex)
-		r = compare_spans(a->path, b->path);
+		r = span_compare(a->path, b->path);
 	if (r == 0)
 		r = (int)a->kind - (int)b->kind;
 	if (r == 0)
@@ -339,7 +331,7 @@ static const struct route_path *path_search(const struct route_table *table, str
 
 	while (from < to) {
 		size_t middle = from + (to - from) / 2;
-		if (compare_spans(table->paths[middle].text, text) <= 0)
+		if (span_compare(table->paths[middle].text, text) <= 0)
 			from = middle + 1;
 		else
 			to = middle;
@@ -509,10 +501,7 @@ bool route_is_reachable(const struct route *route, const struct route *last,
 bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other)
 {
 	for (size_t i = 0; i < other->n_guards; i++) {
-		size_t k = 0;
-		while (k < route->n_guards && strcmp(route->guards[k], other->guards[i]) != 0)
-			k++;
-		if (k == route->n_guards)
+		if (!string_in(other->guards[i], route->guards, route->n_guards))
 			return false;
 	}
 	return true;

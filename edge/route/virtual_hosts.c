@@ -41,11 +41,8 @@ struct host_table {
 
 bool service_uses_listener(const struct service_conf *service, struct span listener)
 {
-	for (size_t i = 0; i < service->n_listeners; i++) {
-		if (span_eq(span_str(service->listeners[i]), listener))
-			return true;
-	}
-	return service->n_listeners == 0;
+	return service->n_listeners == 0 ||
+	       span_in(listener, service->listeners, service->n_listeners);
 }
 
 /* ---- building the host table ---- */

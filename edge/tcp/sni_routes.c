@@ -74,10 +74,8 @@ static bool tcp_route_has_alpn(const struct tcp_route_conf *route, struct span a
 	struct span protocol;
 
 	while (tls_alpn_next(&alpn, &protocol)) {
-		for (size_t i = 0; i < route->n_alpn; i++) {
-			if (span_eq(span_str(route->alpn[i]), protocol))
-				return true;
-		}
+		if (span_in(protocol, route->alpn, route->n_alpn))
+			return true;
 	}
 	return route->n_alpn == 0;
 }

@@ -41,22 +41,13 @@ const struct conf_section endpoints_section = {
 
 /* ---- lookups ---- */
 
-static bool is_region_listed(const char *region, const char *const *regions, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (regions[i] && strcmp(regions[i], region) == 0)
-			return true;
-	}
-	return false;
-}
-
 bool gtm_steer_uses_region(const struct gtm_steer_conf *steer, const char *region)
 {
 	bool is_used = (steer->n_regions == 0 && steer->n_weights == 0) ||
-		       is_region_listed(region, steer->regions, steer->n_regions);
+		       string_in(region, steer->regions, steer->n_regions);
 
 	for (size_t i = 0; !is_used && i < steer->n_weights; i++)
-		is_used = is_region_listed(region, &steer->weights[i].region, 1);
+		is_used = string_in(region, &steer->weights[i].region, 1);
 	return is_used;
 }
 
@@ -64,7 +55,7 @@ static const struct gtm_endpoints_conf *find_endpoints_entry(const struct gtm_st
 							     const char *region)
 {
 	for (size_t i = 0; i < steer->n_endpoints; i++) {
-		if (is_region_listed(region, &steer->endpoints[i].region, 1))
+		if (string_in(region, &steer->endpoints[i].region, 1))
 			return &steer->endpoints[i];
 	}
 	return NULL;
@@ -89,7 +80,7 @@ bool gtm_region_has_endpoints(const struct gtm_conf *gtm, const char *region)
 static const struct gtm_region_conf *find_region_conf(const struct gtm_conf *gtm, const char *name)
 {
 	for (size_t i = 0; name && i < gtm->n_regions; i++) {
-		if (is_region_listed(name, &gtm->regions[i].name, 1))
+		if (string_in(name, &gtm->regions[i].name, 1))
 			return &gtm->regions[i];
 	}
 	return NULL;

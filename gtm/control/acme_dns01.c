@@ -36,10 +36,8 @@ static bool is_challenge_allowed(const struct gtm_zone_conf *zone,
 		if (!acme_region_is_among(challenge->member->region, rule->regions,
 					  rule->n_regions))
 			continue;
-		for (size_t k = 0; k < rule->n_hosts; k++) {
-			if (strcmp(rule->hosts[k], challenge->host) == 0)
-				return true;
-		}
+		if (string_in(challenge->host, rule->hosts, rule->n_hosts))
+			return true;
 	}
 	return false;
 }

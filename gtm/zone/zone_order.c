@@ -65,10 +65,7 @@ size_t zone_key_read(struct span key, uint8_t *labels)
 
 int zone_key_compare(struct span a, struct span b)
 {
-	size_t len = MIN(a.len, b.len);
-	int order = len ? memcmp(a.at, b.at, len) : 0;
-
-	return order ? order : (a.len > b.len) - (a.len < b.len);
+	return span_compare(a, b);
 }
 
 uint64_t zone_key_first(struct span key)

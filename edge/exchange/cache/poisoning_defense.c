@@ -21,10 +21,8 @@ static bool is_unkeyed_override(const struct cache_key_conf *key, struct span na
 {
 	if (name.len == 0 || (name.at[0] | 0x20) != 'x')
 		return false;
-	for (size_t i = 0; i < key->n_headers; i++) {
-		if (span_ieq(name, span_str(key->headers[i])))
-			return false; /* the key contains it */
-	}
+	if (span_in_nocase(name, key->headers, key->n_headers))
+		return false; /* the key contains it */
 	for (size_t i = 0; i < ARRAY_LEN(unkeyed_prefixes); i++) {
 		struct span prefix = span_str(unkeyed_prefixes[i]);
 		if (http_name_reads_as(span_first(name, prefix.len), prefix))

@@ -28,11 +28,7 @@ static bool upgrade_is_allowed(const struct route_proxy_conf *proxy, struct span
 {
 	if (!proxy->upgrade_set)
 		return span_ieq(protocol, websocket);
-	for (size_t i = 0; i < proxy->n_upgrade; i++) {
-		if (span_ieq(protocol, span_str(proxy->upgrade[i])))
-			return true;
-	}
-	return false;
+	return span_in_nocase(protocol, proxy->upgrade, proxy->n_upgrade);
 }
 
 struct span tunnel_select_protocol(const struct route_proxy_conf *proxy,

@@ -114,10 +114,8 @@ static bool is_public_host(const struct exchange *x, struct span host)
 {
 	const struct service_conf *service = x->service->conf;
 
-	for (size_t i = 0; i < service->n_hosts; i++) {
-		if (span_ieq(host, span_str(service->hosts[i])))
-			return true;
-	}
+	if (span_in_nocase(host, service->hosts, service->n_hosts))
+		return true;
 	return span_eq(host, x->request->host);
 }
 
