@@ -33,7 +33,6 @@ int main(int argc, char **argv)
 		.usage = "--from ADDRESS --to ORIGIN",
 		.flags = proxy_flag_table,
 		.generate = proxy_flags_generate,
-		.prepare = state_directory_create,
 	};
 	static const struct program program = {
 		.name = "meridian-edge",

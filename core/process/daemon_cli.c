@@ -282,11 +282,6 @@ static int read_startup_config(const struct program *program, const struct cli_o
 
 	if (r < 0)
 		return err_pass(r);
-	if (source.is_generated && cli_will_serve(options) && !conf_n_errors(*ret_conf) &&
-	    !program->generator->prepare(*ret_conf, errors)) {
-		buf_add_byte(errors, '\n');
-		return PROGRAM_CONFIG_INVALID;
-	}
 	return program->compile(conf_ref(*ret_conf), errors, ret_config);
 }
 

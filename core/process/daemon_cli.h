@@ -47,8 +47,6 @@ struct cli_generator {
 	/* Writes the YAML text. False: `error` has one line, without its newline. */
 	bool (*generate)(const struct cli_argument *args, size_t n, struct buf *yaml,
 			 struct buf *error);
-	/* Runs before program.compile() if the program will serve. False: `error` as above. */
-	bool (*prepare)(const struct conf *conf, struct buf *error);
 };
 
 struct program {

@@ -336,14 +336,20 @@ static int create_state_dir(const struct daemon_conf *conf)
 	return err_pass(r);
 }
 
-/* After the privilege drop. A full, read-only or failing disk is an outage to survive. */
-static int check_state_dir_access(const struct daemon_conf *conf)
+/* After the privilege drop. A read-only or failing disk is an outage to survive, except for an edge
+ * that was started with flags: it has the directory only for its certificate. */
+static int check_state_dir_access(const struct daemon *daemon)
 {
-	if (!conf->state_dir || access(conf->state_dir, W_OK | X_OK) == 0 || errno != EACCES)
+	const char *dir = daemon->conf.state_dir;
+
+	if (!dir || access(dir, W_OK | X_OK) == 0)
 		return 0;
-	LOG_ERROR("storage.no_directory", kv_str("directory", conf->state_dir), kv_err(-EACCES),
+	int r = -errno;
+	if (r != -EACCES && !daemon->start.text.len)
+		return 0;
+	LOG_ERROR("storage.no_directory", kv_str("directory", dir), kv_err(r),
 		  kv_str("msg", "cannot write to state_directory; give it to process.user"));
-	return err_new(-EACCES);
+	return err_new(r);
 }
 
 static int init_process(struct daemon *daemon)
@@ -489,7 +495,7 @@ static int daemon_start(struct daemon *daemon)
 	if (r == 0) /* drops privileges and enters the sandbox */
 		r = process_confine(daemon->process, daemon->conf.process, daemon->conf.file);
 	if (r == 0)
-		r = check_state_dir_access(&daemon->conf);
+		r = check_state_dir_access(daemon);
 	if (r == 0 && !daemon->predecessor)
 		saved_states_acquire();
 	if (r == 0)

@@ -18,7 +18,6 @@
 #include "core/base/json.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/process/privileges.h"
 #include "edge/conf/edge_conf.h"
 #include "edge/conf/site_url.h"
 #include "edge/route/route_lookup.h"
@@ -392,41 +391,4 @@ bool proxy_flags_generate(const struct cli_argument *args, size_t n, struct buf 
 	if (memmem(yaml->at, yaml->len, "${", 2))
 		buf_add_str(yaml, "interpolate: false\n");
 	return !yaml->failed || plan_refuse(&plan, "out of memory");
-}
-
-/* ---- creating the state directory ---- */
-
-/* An edge that cannot store its certificate would order one at every start, until it reaches the
- * CA's rate limit. So it does not start. */
-
-/* The owner of a directory that exists is never changed. */
-static int make_owned_directory(const char *dir, const struct process_user *user)
-{
-	struct stat st;
-	int r = privileges_make_private_dir(dir, user->name);
-
-	if (r < 0)
-		return err_pass(r);
-	if (stat(dir, &st) < 0)
-		return err_new(-errno);
-	if (user->uid != geteuid() && st.st_uid != user->uid)
-		return err_new(-EACCES);
-	return access(dir, W_OK | X_OK) < 0 ? err_new(-errno) : 0;
-}
-
-bool state_directory_create(const struct conf *conf, struct buf *error)
-{
-	const struct edge_conf *edge = conf_root(conf);
-	struct process_user user;
-
-	/* The start reports an unknown user. */
-	if (!edge->state_directory || privileges_user_find(edge->process.user, &user) < 0)
-		return true;
-	int r = make_owned_directory(edge->state_directory, &user);
-	if (r < 0)
-		buf_printf(error,
-			   "cannot use the state directory %s: %s; set --state-directory to a "
-			   "directory that %s owns",
-			   edge->state_directory, err_text(r), user.name ? user.name : "this user");
-	return r == 0;
 }

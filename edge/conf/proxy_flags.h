@@ -27,7 +27,3 @@ extern const struct cli_flag proxy_flag_table[N_PROXY_FLAGS + 1];
 /* As cli_generator.generate. It changes nothing on disk. */
 bool proxy_flags_generate(const struct cli_argument *args, size_t n, struct buf *yaml,
 			  struct buf *error);
-
-/* Creates `state_directory`, if it is set and missing, with mode 0700 for `process.user`. False:
- * that user could not write there, and `error` has the reason. */
-bool state_directory_create(const struct conf *conf, struct buf *error);

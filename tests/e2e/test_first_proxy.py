@@ -17,6 +17,7 @@ from h2_origin import H2Origin
 from origin import Origin
 from ports import free_port
 from program import BIN, Program, run_tool
+from test_full_disk import Disk
 from wait import until
 
 HOST = host_of("eu-west-1")
@@ -177,8 +178,19 @@ def test_abbreviations_still_print_the_reference(flag):
 
 def test_an_unusable_state_directory_ends_the_start(tmp_path):
     (tmp_path / "file").touch()
-    assert "cannot use the state directory" in run_tool(
+    assert "cannot be a directory" in run_tool(
         "meridian-edge", *ACME, "--acme-directory", "https://localhost:1/", "--state-directory", tmp_path / "file", status=78)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a file system needs root")
+def test_a_read_only_state_directory_ends_the_start(tmp_path):
+    disk = Disk(tmp_path / "disk")
+    try:
+        disk.exhaust("read-only")
+        assert "error storage.no_directory" in run_tool(
+            "meridian-edge", *ACME, "--acme-directory", "https://localhost:1/", "--state-directory", disk.path, status=1)
+    finally:
+        subprocess.run(["umount", "-l", disk.path], check=True)
 
 
 def test_an_https_origin_is_verified(edge, cluster, monkeypatch, tmp_path):
