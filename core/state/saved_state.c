@@ -76,6 +76,7 @@ struct saved_write {
 	struct state_write write;
 	struct saved_state *state;
 	struct buf bytes;
+	bool is_repeat; /* of a save whose failure is logged already */
 };
 
 static void saved_write_run(struct state_write *write)
@@ -87,7 +88,7 @@ static void saved_write_run(struct state_write *write)
 			: state_file_save(state->file, write->path, buf_span(&job->bytes));
 
 	state->error = r;
-	if (r < 0)
+	if (r < 0 && !job->is_repeat)
 		saved_log(&state->unsaved, write->path, r);
 }
 
@@ -111,6 +112,14 @@ static bool saved_encode(const struct saved_state *state, struct buf *out)
 	return true;
 }
 
+/* As state_file_status(). After a transient error, the retries decide. */
+static int saved_status(const struct saved_state *state)
+{
+	int r = state_file_status(state->path);
+
+	return r != 0 || disk_error_is_transient(state->error) ? r : state->error;
+}
+
 /* Returns NULL if there is nothing to write. */
 static struct state_write *saved_write_new(struct saved_state *state)
 {
@@ -126,10 +135,13 @@ static struct state_write *saved_write_new(struct saved_state *state)
 				     .state = state };
 	memcpy(job->write.path, state->path, sizeof(state->path));
 	buf_init(&job->bytes, state->max_bytes);
-	uint64_t hash = state->hash;
-	if (saved_encode(state, &job->bytes))
-		hash = hash_keyed(buf_span(&job->bytes));
-	if (hash == state->hash) {
+	bool is_encoded = saved_encode(state, &job->bytes);
+	uint64_t hash = hash_keyed(buf_span(&job->bytes));
+	int status = saved_status(state);
+	bool has_failed = status < 0 && status != -FORMAT_ENEWER; /* which is logged at each save */
+
+	job->is_repeat = hash == state->hash;
+	if (!is_encoded || (job->is_repeat && !has_failed)) {
 		saved_write_free(&job->write);
 		return NULL;
 	}
@@ -145,21 +157,16 @@ void saved_state_changed(struct saved_state *state)
 		state_file_submit(write);
 }
 
-/* After a transient error, the retries decide. */
 bool saved_state_is_unsaved(const struct saved_state *state)
 {
-	if (!state->path[0])
-		return false;
-	if (state_file_is_unsaved(state->path))
-		return true;
-	return state->error < 0 && !disk_error_is_transient(state->error);
+	return state->path[0] && saved_status(state) != 0;
 }
 
 int saved_state_commit(struct saved_state *state)
 {
 	if (!state->path[0])
 		return err_new(-ENOENT);
-	if (state->error < 0 || state_file_is_unsaved(state->path))
+	if (state->error < 0 || saved_state_is_unsaved(state))
 		state->hash = 0;
 	struct state_write *write = saved_write_new(state);
 	if (state->is_deferred)

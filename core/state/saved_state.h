@@ -75,7 +75,7 @@ struct saved_state {
 int saved_state_open(struct saved_state *state, void *arg);
 /* Saves nothing. It is safe on a state that is not open, as are the next three. */
 void saved_state_close(struct saved_state *state);
-/* Encodes now, and saves in the background unless the content is unchanged. */
+/* Encodes now, and saves in the background if the content is new or its save has failed. */
 void saved_state_changed(struct saved_state *state);
 /* The same, but waits for the disk, up to the thread's limit. 0: the file has the present state.
  * Errors: -ENOENT (no directory), -STATE_ENOT_OWNER; others are logged as `unsaved`. */

@@ -38,7 +38,7 @@ const struct state_file state_json_message = {
 struct pending_save {
 	TAILQ_ENTRY(pending_save) link;
 	uint64_t round; /* of the last attempt */
-	int r;          /* its error; 0: none was made */
+	int r;          /* its error; 0: none was made. After a permanent one, it stays listed. */
 	bool is_cancelled;
 	bool is_removal; /* only while it is held */
 	struct state_file kind;
@@ -101,9 +101,24 @@ static int write_pending_save(const struct disk_op *op)
 	return r < 0 ? r : small_file_write(op->path, op->in, file->kind.mode);
 }
 
-/* With the lock held, which it releases meanwhile. */
-static void retry_save(struct pending_save *file)
+static bool has_failed_for_good(const struct pending_save *file)
 {
+	return file->r < 0 && !disk_error_is_transient(file->r);
+}
+
+static struct pending_save *next_retry(uint64_t round)
+{
+	struct pending_save *file = TAILQ_FIRST(&retries.files);
+
+	while (file && (file->round == round || has_failed_for_good(file)))
+		file = TAILQ_NEXT(file, link);
+	return file;
+}
+
+/* With the lock held, which it releases meanwhile. */
+static void retry_save(struct pending_save *file, uint64_t round)
+{
+	file->round = round;
 	retries.running = file;
 	pthread_mutex_unlock(&retries.lock);
 	int r = disk_call((struct disk_op){ write_pending_save, file->path,
@@ -116,9 +131,9 @@ static void retry_save(struct pending_save *file)
 	pthread_mutex_lock(&retries.lock);
 	retries.running = NULL;
 	file->r = r;
-	if (file->is_cancelled || !disk_error_is_transient(r))
+	if (file->is_cancelled || r == 0)
 		pending_save_drop(file);
-	if (TAILQ_EMPTY(&retries.files))
+	if (!next_retry(round + 1))
 		log_reminders_reset(); /* the next outage is reported at once */
 }
 
@@ -128,14 +143,8 @@ static void *save_retry_thread(void *arg)
 
 	pthread_mutex_lock(&retries.lock);
 	for (uint64_t round = 1; retries.is_started; round++) {
-		for (struct pending_save *file = TAILQ_FIRST(&retries.files); file;) {
-			bool is_due = file->round != round;
-
-			file->round = round;
-			if (is_due)
-				retry_save(file);
-			file = is_due ? TAILQ_FIRST(&retries.files) : TAILQ_NEXT(file, link);
-		}
+		for (struct pending_save *file; (file = next_retry(round));)
+			retry_save(file, round);
 		clock_gettime(CLOCK_MONOTONIC, &until);
 		until.tv_sec += STORAGE_RETRY_MS / 1000;
 		if (retries.is_started)
@@ -186,7 +195,7 @@ void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), voi
 
 	pthread_mutex_lock(&retries.lock);
 	TAILQ_FOREACH (file, &retries.files, link) {
-		if (file->r)
+		if (disk_error_is_transient(file->r))
 			fn(disk_dir_of(file->path), file->r, arg);
 	}
 	pthread_mutex_unlock(&retries.lock);
@@ -520,20 +529,25 @@ void state_files_flush(void)
 	(void)disk_call((struct disk_op){ wait_for_writer, .path = "" });
 }
 
-bool state_file_is_unsaved(const char *path)
+int state_file_status(const char *path)
 {
 	const struct pending_save *file;
 	struct state_write *write;
 
 	pthread_mutex_lock(&writer.lock);
 	TABLE_FIND(writer.queue, span_str(path), write);
-	bool is_unsaved = write || (writer.running && strcmp(writer.running->path, path) == 0);
+	bool is_writing = write || (writer.running && strcmp(writer.running->path, path) == 0);
 	pthread_mutex_unlock(&writer.lock);
+	if (is_writing)
+		return STATE_FILE_PENDING;
+	int r = 0;
 	pthread_mutex_lock(&retries.lock);
-	TAILQ_FOREACH (file, &retries.files, link)
-		is_unsaved |= strcmp(file->path, path) == 0;
+	TAILQ_FOREACH (file, &retries.files, link) {
+		if (strcmp(file->path, path) == 0)
+			r = has_failed_for_good(file) ? file->r : STATE_FILE_PENDING;
+	}
 	pthread_mutex_unlock(&retries.lock);
-	return is_unsaved;
+	return r;
 }
 
 void state_files_start(void)

@@ -91,9 +91,11 @@ void state_file_run(struct state_write *write);
 void state_files_flush(void);
 /* Whether the file has this content. A retry may have saved it after a save timed out. */
 bool state_file_has(const char *path, struct span bytes);
-/* Whether a submitted write or a retry of this file has yet to succeed. */
-bool state_file_is_unsaved(const char *path);
-/* Calls `fn`, which must not use the disk, for each file whose last retry failed. */
+/* STATE_FILE_PENDING while a submitted write or a retry of this file has yet to finish. Then 0, or
+ * the error that ended the retries, until the file is saved again or removed. */
+enum { STATE_FILE_PENDING = 1 };
+int state_file_status(const char *path);
+/* Calls `fn`, which must not use the disk, for each file that is retried, and has failed. */
 void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), void *arg);
 
 /* Control thread. Before the start and after the stop, nothing is retried and submitted writes run

@@ -8,9 +8,10 @@
 
 #include <cmocka.h>
 
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 
 #include <poll.h>
+#include <semaphore.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -46,6 +47,67 @@ static void retry_never_overwrites_a_later_write(void **state)
 	expect_file("replaced", "new");
 	assert_int_equal(unlink("replaced") | unlink("retried"), 0);
 	assert_int_equal(rmdir(directory), 0); /* nothing else was written */
+}
+
+static sem_t disk_recovers;
+
+static int hang(const struct disk_op *op)
+{
+	(void)op;
+	return sem_wait(&disk_recovers);
+}
+
+static bool encode_content(void *arg, struct buf *out)
+{
+	buf_add_str(out, arg);
+	return true;
+}
+
+static int ignore_content(void *arg, struct span bytes)
+{
+	(void)arg;
+	(void)bytes;
+	return 0;
+}
+
+/* The save finds a hung disk, and its retry finds no directory. */
+static void a_retry_that_fails_for_good_leaves_the_file_unsaved(void **state)
+{
+	static struct saved_state file = { .name = "file",
+					   .file = &state_plain,
+					   .max_bytes = 64,
+					   .encode = encode_content,
+					   .decode = ignore_content };
+	char directory[] = "/tmp/meridian-storage-XXXXXX", content[] = "content";
+	struct loop *loop;
+
+	(void)state;
+	assert_non_null(mkdtemp(directory));
+	assert_int_equal(chdir(directory), 0);
+	assert_int_equal(sem_init(&disk_recovers, 0, 0), 0);
+	assert_int_equal(loop_new("test", &loop), 0);
+	state_files_start();
+	saved_states_start(loop, "state", NULL, NULL);
+	assert_int_equal(saved_state_open(&file, content), -ENOENT);
+	disk_call_set_limit(1);
+	assert_int_equal(disk_call((struct disk_op){ hang, .path = "state/other" }), -DISK_EHUNG);
+	assert_true(saved_state_commit(&file) < 0);
+	disk_call_set_limit(0);
+	sem_post(&disk_recovers);
+	state_file_retry(&state_plain, "later", SPAN_LIT("saved")); /* retries run in order */
+	expect_file("later", "saved");
+	assert_true(saved_state_is_unsaved(&file));
+
+	assert_int_equal(mkdir("state", 0700), 0);
+	saved_state_changed(&file); /* with the same content */
+	state_files_flush();
+	assert_false(saved_state_is_unsaved(&file));
+	expect_file("state/file", content);
+	saved_state_close(&file);
+	state_files_stop();
+	loop_free(loop);
+	assert_int_equal(unlink("state/file") | rmdir("state") | unlink("later"), 0);
+	assert_int_equal(rmdir(directory), 0);
 }
 
 static const struct state_file final_file = { &format_plain, .mode = 0600, .no_retry = true },
@@ -100,6 +162,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(retry_never_overwrites_a_later_write),
+		cmocka_unit_test(a_retry_that_fails_for_good_leaves_the_file_unsaved),
 		cmocka_unit_test(only_the_owner_changes_files),
 	};
 
