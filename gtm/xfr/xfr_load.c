@@ -5,13 +5,15 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/base/small_file.h"
-#include "core/state/format_version.h"
+#include "core/state/state_file.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/zone/ixfr_apply.h"
 #include "gtm/zone/zone_file_parse.h"
 
-enum { MAX_ERRORS_BYTES = 4096, FILE_MODE = 0644 };
+enum { MAX_ERRORS_BYTES = 4096 };
+
+static const struct state_file pulled_file = { &format_plain, .mode = 0644, .no_sync = true,
+					       .no_retry = true };
 
 /* Replaces the IXFR changes in `text` with the patched contents of the zone file. */
 static int patch_zone_text(const char *path, struct buf *text, struct buf *errors)
@@ -54,7 +56,7 @@ static int save_and_load_zone(struct xfr_load *load)
 	if (load->outcome == XFR_IN_DIFF)
 		r = patch_zone_text(file, &load->text, &load->errors);
 	if (r == 0)
-		r = small_file_write_nosync(path, buf_span(&load->text), FILE_MODE);
+		r = state_file_save(&pulled_file, path, buf_span(&load->text));
 	buf_fini(&load->text);
 	if (r == 0)
 		r = transferred_zone_load(load->config->gtm, load->rule->zone_index, &source,
@@ -63,10 +65,14 @@ static int save_and_load_zone(struct xfr_load *load)
 		r = gtm_transfers_make_static(
 			&(struct static_zone_setup){ .gtm = load->config->gtm, .conf = load->conf },
 			&load->errors, load->zone);
-	if (r == 0 && rename(path, file) < 0) {
+	if (r < 0)
+		return err_pass(r);
+	if (!state_dir_is_owned()) /* a binary upgrade has ended meanwhile */
+		r = err_new(-STATE_ENOT_OWNER);
+	else if (rename(path, file) < 0)
 		r = err_new(-errno);
+	if (r < 0)
 		zone_free(TAKE(load->zone));
-	}
 	return err_pass(r);
 }
 
