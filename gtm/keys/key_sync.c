@@ -4,11 +4,9 @@
  * work that is due.
  */
 #include "core/conf/conf_confine_paths.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/keys/key_sync_priv.h"
-
-#define ROSTER_FILE KEY_STORE_DIR "/gtms"
 
 enum {
 	ROUND_MS = 1000,
@@ -319,62 +317,54 @@ static bool start_key_work(struct key_sync *sync)
 	return start_zone_work(sync) || is_busy || !serves_stored_keys(sync);
 }
 
-static uint64_t hash_roster(const struct key_sync *sync, uint64_t seed)
-{
-	return hash_fixed(span_of(sync->roster.gtms, sync->roster.n * sizeof(struct roster_gtm)),
-			  seed << 1 | sync->has_synced);
-}
-
 void key_sync_update_version(struct key_sync *sync)
 {
-	uint64_t hash = hash_roster(sync, sync->is_in_doubt << 2 | sync->has_unread_zones << 1 |
-						  *sync->setup.is_provisional);
+	uint64_t flags = sync->is_in_doubt << 3 | sync->has_unread_zones << 2 |
+			 *sync->setup.is_provisional << 1 | sync->has_synced;
+	uint64_t hash = hash_fixed(
+		span_of(sync->roster.gtms, sync->roster.n * sizeof(struct roster_gtm)), flags);
 
 	for (const struct synced_zone *zone = sync->zones; zone; zone = zone->hh.next)
 		hash = hash_fixed(span_of(&zone->report, sizeof(zone->report)), hash);
 	sync->version = (int64_t)(hash >> 1 | 1);
 }
 
-static bool roster_file_path(const struct key_sync *sync, char path[SMALL_FILE_PATH_MAX])
+/* The time is rounded, so that it does not change the file in each round. */
+static json_t *roster_to_json(void *arg)
 {
-	const char *state = key_store_state((*sync->setup.config)->gtm);
+	const struct key_sync *sync = OBJ_CAST(struct key_sync, arg, KEY_SYNC_KIND);
+	json_int_t contact_s = sync->contact_s - sync->contact_s % SAVE_EVERY_S;
 
-	return state && small_file_path(state, ROSTER_FILE, path) == 0;
+	return json_pack("{s:o, s:I, s:b}", "gtms", gtm_roster_to_json(&sync->roster), "contact",
+			 contact_s, "has_synced", sync->has_synced);
 }
 
-static void save_roster(struct key_sync *sync)
+static int roster_from_json(void *arg, json_t *root)
 {
-	uint64_t hash = hash_roster(sync, (uint64_t)sync->contact_s / SAVE_EVERY_S);
-	char path[SMALL_FILE_PATH_MAX];
+	struct key_sync *sync = OBJ_CAST(struct key_sync, arg, KEY_SYNC_KIND);
 
-	if (hash == sync->saved_hash || !roster_file_path(sync, path))
-		return;
-	CLEANUP(json_drop)
-	json_t *root =
-		json_pack("{s:o, s:I, s:b}", "gtms", gtm_roster_to_json(&sync->roster), "contact",
-			  (json_int_t)sync->contact_s, "has_synced", sync->has_synced);
-	/* The directory appears with the first job, whose errors are reported. */
-	if (root && state_file_save_json(&state_json, path, root) != -ENOENT)
-		sync->saved_hash = hash;
-}
-
-static void load_roster(struct key_sync *sync)
-{
-	char path[SMALL_FILE_PATH_MAX], error[160];
-	int64_t now_s = sync->contact_s = loop_wall_s(sync->setup.loop);
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, KEY_SET_MAX_BYTES);
-	if (!roster_file_path(sync, path) || state_file_load(&state_json, path, &text) < 0)
-		return;
-	CLEANUP(json_drop)
-	json_t *root = json_from(buf_span(&text), text.len, error, sizeof(error));
 	gtm_roster_merge(&sync->roster, json_object_get(root, "gtms"));
 	key_peers_follow_roster(sync);
 	sync->has_synced = flag_at(root, "has_synced");
 	KEY_PEERS_EACH (peer, sync) /* only another GTM can have rolled the keys */
 		sync->contact_s = MAX(number_at(root, "contact"), 0LL);
-	sync->is_in_doubt = now_s - sync->contact_s > DOUBT_AFTER_S;
+	sync->is_in_doubt = loop_wall_s(sync->setup.loop) - sync->contact_s > DOUBT_AFTER_S;
+	return 0;
+}
+
+/* It logs no errors: the directory appears with the first job, whose errors are reported. */
+static struct saved_state roster_file = {
+	.name = "dnssec/gtms",
+	.file = &state_json,
+	.max_bytes = KEY_SET_MAX_BYTES,
+	.merges = true,
+	.to_json = roster_to_json,
+	.from_json = roster_from_json,
+};
+
+void key_sync_commit_roster(void)
+{
+	(void)saved_state_commit(&roster_file);
 }
 
 static void on_key_sync_round(void *arg)
@@ -402,7 +392,7 @@ static void on_key_sync_round(void *arg)
 	if (sync->is_in_doubt != was_in_doubt)
 		update_served_keys(sync);
 	key_sync_update_version(sync);
-	save_roster(sync);
+	saved_state_changed(&roster_file);
 	KEY_PEERS_EACH (peer, sync)
 		key_peer_poll(peer);
 }
@@ -434,12 +424,13 @@ int key_sync_new(const struct key_sync_setup *setup, struct key_sync **ret_sync)
 		return err_new(-ENOMEM);
 	sync->setup = *setup;
 	sync->started_at = mono_read();
+	sync->contact_s = loop_wall_s(setup->loop);
 	sync->roster.self = setup->daemon->conf.node->name;
 	sync->problems = (struct problem_source){ .fn = key_sync_report_problems, .arg = sync };
 	loop_timer_init(&sync->timer, setup->loop, on_key_sync_round, sync);
 	problem_source_add(&sync->problems);
 	if (setup->daemon->conf.cluster)
-		load_roster(sync);
+		(void)saved_state_open(&roster_file, sync);
 	key_store_list(key_store_state((*setup->config)->gtm), add_stored_zone, sync);
 	key_sync_watch(sync);
 	*ret_sync = sync;
@@ -459,6 +450,7 @@ void key_sync_free(struct key_sync *sync)
 	}
 	for (size_t i = 0; i < sync->roster.n; i++)
 		key_peer_reset(&sync->peers[i]);
+	saved_state_close(&roster_file);
 	problem_source_remove(&sync->problems);
 	loop_timer_stop(&sync->timer);
 	OBJ_FREE(sync);

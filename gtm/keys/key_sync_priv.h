@@ -72,7 +72,6 @@ struct key_sync {
 	bool has_synced;   /* it has once known every key set of the cluster */
 	bool is_in_doubt;  /* the other GTMs may have rolled keys without it */
 	int64_t contact_s; /* when it last knew that they had not */
-	uint64_t saved_hash;
 	struct gtm_roster roster;
 	struct key_peer peers[GTM_ROSTER_MAX];
 };
@@ -88,6 +87,7 @@ struct key_sync {
 /* key_sync.c */
 void key_sync_soon(struct key_sync *sync);
 void key_sync_update_version(struct key_sync *sync);
+void key_sync_commit_roster(void);
 /* NULL: the name is invalid or unknown, or there is no memory. */
 struct synced_zone *key_sync_zone(struct key_sync *sync, const char *name, bool adds);
 /* NULL unless this GTM signs the zone. */

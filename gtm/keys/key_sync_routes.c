@@ -194,6 +194,7 @@ static void on_key_forget_route(struct admin_request *request, void *arg)
 		return;
 	}
 	gtm_roster_release(gtm);
+	key_sync_commit_roster();
 	key_sync_soon(sync);
 }
 

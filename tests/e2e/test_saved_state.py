@@ -331,6 +331,36 @@ class ManagedGtm(Subject):
         let_pass(3, "a periodic check has run")
 
 
+class SigningGtm(Subject):
+    """It shares its DNSSEC keys with a GTM that has stopped."""
+
+    def __init__(self, folder: pathlib.Path, stack: contextlib.ExitStack):
+        cluster = self.cluster = Cluster(folder)
+        stack.callback(cluster.stop)
+        cluster.add_region("eu-west", 0)
+        self.program, self.other = cluster.add_gtm(GTM), cluster.add_gtm("gtm-2")
+        for gtm in self.program, self.other:
+            gtm.config["dns"]["workers"] = 1
+            gtm.config["dns"]["zones"][0]["dnssec"] = {"policy": "csk"}
+
+    def start(self) -> None:
+        self.cluster.start()
+        until(lambda: b"gtm-2" in (self.home / "dnssec/gtms").read_bytes(), "the GTMs have met", DEADLINE_S)
+        assert self.other.stop() == 0
+        until(lambda: [member["name"] for member in self.ask("/status")["view"]["members"] if member["state"] == "alive"] == [GTM],
+              "the other GTM has left", DEADLINE_S, 0.3)
+
+    def isolate(self) -> None:
+        pass
+
+    def after_stop(self) -> None:
+        pass
+
+    def has_forgotten(self) -> bool:
+        (other,) = self.ask("/dnssec/index")["gtms"]
+        return other["epoch"] % 2 == 1
+
+
 @dataclasses.dataclass
 class Row:
     file: str
@@ -360,6 +390,8 @@ ROWS = [
         lambda gtm: [entry["state"] for entry in gtm.cluster.rollouts()["history"]] == ["complete"], is_slow=True),
     Row("delegations.json", ManagedGtm, ManagedGtm.delegate, lambda gtm: "does not delegate the zone" in gtm.problems(),
         b"live.test", is_slow=True),
+    Row("dnssec/gtms", SigningGtm, lambda gtm: gtm.ctl("dnssec", "forget", "gtm-2"), SigningGtm.has_forgotten, b'"epoch":1',
+        command="kept"),
     Row("usual.json", Edge, Edge.learn_usual, lambda edge: edge.send_requests() == {404} and "4xx" in edge.problems(),
         b"web", is_slow=True),
     Row("history", Edge, Edge.serve, lambda edge: edge.n_served() >= 20, b"web"),
@@ -456,7 +488,7 @@ def failures(request, tmp_path_factory) -> dict[str, str]:
             stack.callback(subprocess.run, ["umount", "-l", full.path], check=True)
         if event == "hung-disk":
             hung = stack.enter_context(HungDisk(folder / "disk"))
-        subjects = new_subjects([Edge, Gtm, ManagedGtm], folder, folder / "disk", stack)
+        subjects = new_subjects([Edge, Gtm, ManagedGtm, SigningGtm], folder, folder / "disk", stack)
         with contextlib.ExitStack() as fault:
             if event == "full-disk":
                 fault.callback(full.free)
@@ -476,7 +508,7 @@ def test_the_state_survives(failures, file):
     assert not failures[file], failures[file]
 
 
-@pytest.mark.parametrize("kind", [Edge, Gtm])
+@pytest.mark.parametrize("kind", [Edge, Gtm, SigningGtm])
 def test_a_command_during_an_upgrade_is_kept_or_refused(kind, tmp_path):
     with contextlib.ExitStack() as stack:
         (subject,) = new_subjects([kind], tmp_path, tmp_path / "disk", stack)
