@@ -2,9 +2,9 @@
  *
  * state_file: saves state files, optionally in the background, and retries on a failing disk.
  *
- * The retry thread and the writer thread each start on first use. Neither holds its lock while it
- * writes, so no other thread waits for the disk behind them. A save cancels the file's retry, and
- * disk_call() orders it after a retry that has begun. The writer's queue is a hash table by path,
+ * The retry thread and the writer threads start on first use. None holds its lock while it writes,
+ * so no other thread waits for the disk behind them. A save cancels the file's retry, and
+ * disk_call() orders it after a retry that has begun. The writers' queue is a hash table by path,
  * which keeps the order of insertion. The configuration parser reads JSON, a subset of YAML.
  */
 #include "core/state/state_file.h"
@@ -19,7 +19,10 @@
 #include "core/log/log.h"
 #include "core/log/log_message.h"
 
-enum { MAX_JSON_BYTES = 8 << 20 };
+enum {
+	MAX_JSON_BYTES = 8 << 20,
+	MAX_WRITERS = 3, /* for the identity directory, the state directory and one below it */
+};
 
 const struct state_file state_plain = { .format = &format_plain, .mode = 0600 },
 			state_plain_cache = { .format = &format_plain,
@@ -425,29 +428,54 @@ int state_file_load_json(const char *path, const struct conf_section *section,
 static struct {
 	pthread_mutex_t lock; /* protects what follows */
 	pthread_cond_t changed;
-	pthread_t thread;
-	struct state_write *queue, *running;
-	bool is_started, has_thread;
+	pthread_t threads[MAX_WRITERS];
+	struct state_write *queue, *running[MAX_WRITERS];
+	size_t n_threads, n_running;
+	bool is_started;
 } writer = { .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
+
+/* With the lock held. A directory has one running write, so a hung disk blocks no other. */
+static const struct state_write *running_write_beside(const char *path)
+{
+	for (size_t i = 0; i < MAX_WRITERS; i++) {
+		const struct state_write *write = writer.running[i];
+
+		if (write && span_eq(disk_dir_of(write->path), disk_dir_of(path)))
+			return write;
+	}
+	return NULL;
+}
+
+static bool is_write_running(const char *path)
+{
+	const struct state_write *write = running_write_beside(path);
+
+	return write && strcmp(write->path, path) == 0;
+}
 
 static void *state_writer_thread(void *arg)
 {
-	(void)arg;
+	struct state_write **running = arg;
+
 	pthread_mutex_lock(&writer.lock);
 	while (writer.queue || writer.is_started) {
 		struct state_write *write = writer.queue;
 
+		while (write && running_write_beside(write->path))
+			write = write->hh.next;
 		if (!write) {
 			pthread_cond_wait(&writer.changed, &writer.lock);
 			continue;
 		}
 		TABLE_DELETE(writer.queue, write);
-		writer.running = write;
+		*running = write;
+		writer.n_running++;
 		pthread_mutex_unlock(&writer.lock);
 		write->run(write);
 		pthread_mutex_lock(&writer.lock);
 		write->free(write);
-		writer.running = NULL;
+		*running = NULL;
+		writer.n_running--;
 		pthread_cond_broadcast(&writer.changed);
 	}
 	pthread_mutex_unlock(&writer.lock);
@@ -468,10 +496,13 @@ static struct state_write *dequeue_write(const char *path)
 /* With the lock held. *ret_older is the queued write that `write` replaces, if there is one. */
 static bool enqueue_write(struct state_write *write, struct state_write **ret_older)
 {
-	if (!writer.has_thread &&
-	    thread_create("state-write", state_writer_thread, NULL, &writer.thread))
+	size_t n = writer.n_threads;
+
+	if (n < MAX_WRITERS && thread_create("state-write", state_writer_thread, &writer.running[n],
+					     &writer.threads[n]) == 0)
+		writer.n_threads++;
+	if (!writer.n_threads)
 		return false;
-	writer.has_thread = true;
 	*ret_older = dequeue_write(write->path);
 	write->must_sync |= *ret_older && (*ret_older)->must_sync;
 	pthread_cond_broadcast(&writer.changed);
@@ -482,8 +513,9 @@ static int wait_for_writer(const struct disk_op *op)
 {
 	(void)op;
 	pthread_mutex_lock(&writer.lock);
-	MUST(!writer.has_thread || !pthread_equal(writer.thread, pthread_self())); /* deadlock */
-	while (writer.queue || writer.running)
+	for (size_t i = 0; i < writer.n_threads; i++)
+		MUST(!pthread_equal(writer.threads[i], pthread_self())); /* deadlock */
+	while (writer.queue || writer.n_running)
 		pthread_cond_wait(&writer.changed, &writer.lock);
 	pthread_mutex_unlock(&writer.lock);
 	return 0;
@@ -511,7 +543,7 @@ void state_file_run(struct state_write *write)
 	MUST(write->path[0] && write->run && write->free);
 	pthread_mutex_lock(&writer.lock);
 	struct state_write *older = dequeue_write(write->path);
-	bool is_running = writer.running && strcmp(writer.running->path, write->path) == 0;
+	bool is_running = is_write_running(write->path);
 	pthread_mutex_unlock(&writer.lock);
 	if (older)
 		older->free(older);
@@ -536,7 +568,7 @@ int state_file_status(const char *path)
 
 	pthread_mutex_lock(&writer.lock);
 	TABLE_FIND(writer.queue, span_str(path), write);
-	bool is_writing = write || (writer.running && strcmp(writer.running->path, path) == 0);
+	bool is_writing = write || is_write_running(path);
 	pthread_mutex_unlock(&writer.lock);
 	if (is_writing)
 		return STATE_FILE_PENDING;
@@ -563,12 +595,13 @@ void state_files_start(void)
 void state_files_stop(void)
 {
 	pthread_mutex_lock(&writer.lock);
-	bool has_thread = writer.has_thread;
-	writer.is_started = writer.has_thread = false;
+	size_t n_threads = writer.n_threads;
+	writer.n_threads = 0;
+	writer.is_started = false;
 	pthread_cond_broadcast(&writer.changed);
 	pthread_mutex_unlock(&writer.lock);
-	if (has_thread)
-		pthread_join(writer.thread, NULL);
+	for (size_t i = 0; i < n_threads; i++)
+		pthread_join(writer.threads[i], NULL);
 	MUST(!writer.queue);
 	state_dir_set(STATE_DIR_RELEASED); /* discards the retries, and what is held */
 	ownership.phase = STATE_DIR_OWNED;

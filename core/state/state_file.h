@@ -80,11 +80,11 @@ struct state_write {
 	void (*run)(struct state_write *write);  /* encodes, saves and logs errors */
 	void (*free)(struct state_write *write); /* on either thread; it must not use this module */
 };
-/* Takes `write` and runs it on the writer thread, in order of submission. It replaces a queued
- * write of the same path. Without a thread or memory, it runs before this returns. */
+/* Takes `write` and runs it on a writer thread, after earlier writes to its directory. It replaces
+ * a queued write of the same path. Without a thread or memory, it runs before this returns. */
 void state_file_submit(struct state_write *write);
-/* The same, but on this thread, so that a write to another disk cannot delay it. It waits up to the
- * thread's limit. */
+/* The same, but on this thread, so that the write of another file cannot delay it. It waits up to
+ * the thread's limit. */
 void state_file_run(struct state_write *write);
 /* Waits until all submitted writes have finished, up to the thread's limit. Not from run() or
  * free(). */

@@ -4,6 +4,7 @@
  */
 #include "core/state/state_file.h"
 
+#include <poll.h>
 #include <semaphore.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -45,10 +46,9 @@ static struct state_write *write_of(char path, char content, bool must_sync)
 	struct test_job *job = malloc(sizeof(*job));
 
 	assert_non_null(job);
-	*job = (struct test_job){
-		{ .path = { path }, .must_sync = must_sync, .run = job_run, .free = job_free },
-		content
-	};
+	*job = (struct test_job){ { .must_sync = must_sync, .run = job_run, .free = job_free },
+				  content };
+	snprintf(job->write.path, sizeof(job->write.path), "state/%c", path);
 	return &job->write;
 }
 
@@ -92,6 +92,25 @@ static void a_write_that_runs_now_passes_another_hung_disk(void **state)
 	assert_string_equal(written, "2!");
 }
 
+static void a_hung_directory_does_not_delay_another(void **state)
+{
+	struct state_write *other = write_of('b', '1', false), *hung = write_of('a', '!', false);
+
+	(void)state;
+	written[0] = '\0';
+	snprintf(hung->path, sizeof(hung->path), "identity/a");
+	state_files_start();
+	state_file_submit(hung);
+	sem_wait(&has_begun);
+	state_file_submit(other);
+	for (int waits = 0; waits < 3000 && state_file_status("state/b") != 0; waits++)
+		poll(NULL, 0, 10);
+	assert_int_equal(state_file_status("identity/a"), STATE_FILE_PENDING);
+	sem_post(&may_go_on);
+	state_files_stop();
+	assert_string_equal(written, "1!");
+}
+
 static void before_the_start_it_is_written_at_once(void **state)
 {
 	(void)state;
@@ -105,6 +124,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_the_newest_write_of_a_file_waits_for_a_hung_disk),
 		cmocka_unit_test(a_write_that_runs_now_passes_another_hung_disk),
+		cmocka_unit_test(a_hung_directory_does_not_delay_another),
 		cmocka_unit_test(before_the_start_it_is_written_at_once),
 	};
 
