@@ -31,7 +31,7 @@ int saved_path(enum saved_place place, const char *name, char *ret_path)
 {
 	if (saved.dirs[place])
 		return err_pass(small_file_path(saved.dirs[place], name, ret_path));
-	if (place != SAVED_ANYWHERE || !saved.upgrade_socket)
+	if ((place != SAVED_ANYWHERE && place != SAVED_BESIDE_SOCKET) || !saved.upgrade_socket)
 		return err_new(-ENOENT);
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.%s", saved.upgrade_socket, name);
 	return 0;

@@ -24,9 +24,10 @@
 
 enum saved_place {
 	SAVED_IN_STATE_OR_IDENTITY, /* state_directory, or else cluster.identity */
-	SAVED_ANYWHERE,             /* the same, or else process.upgrade_socket + "." + the name */
+	SAVED_ANYWHERE,             /* the same, or else SAVED_BESIDE_SOCKET */
 	SAVED_IN_STATE,
 	SAVED_IN_IDENTITY,
+	SAVED_BESIDE_SOCKET, /* process.upgrade_socket + "." + the name */
 	SAVED_N_PLACES
 };
 

@@ -9,16 +9,10 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "core/tls/tls_dates.h"
 
 enum { MAX_FILE_BYTES = 64 << 20, ID_BYTES = 17 };
-
-static void cert_upgrade_path(const struct edge_env *env, char *ret_path)
-{
-	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.certificates",
-		 env->initial->edge->process.upgrade_socket);
-}
 
 /* An object from the ID of each valid, or else each invalid, certificate to one of its names. */
 static json_t *certs_by_validity(const struct edge_env *env, const struct edge_certs *certs,
@@ -48,8 +42,8 @@ void cert_upgrade_offer(const struct edge_env *env, const struct edge_certs *cer
 	json_t *root = json_pack("{s:o}", "valid", certs_by_validity(env, certs, true));
 	char path[SMALL_FILE_PATH_MAX];
 
-	cert_upgrade_path(env, path);
-	if (json_object_size(json_object_get(root, "valid")))
+	if (json_object_size(json_object_get(root, "valid")) &&
+	    saved_path(SAVED_BESIDE_SOCKET, "certificates", path) == 0)
 		(void)state_file_save_json(&state_json_message, path, root);
 }
 
@@ -61,8 +55,9 @@ int cert_upgrade_check(const struct edge_env *env, const struct edge_certs *cert
 	json_t *name;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	cert_upgrade_path(env, path);
-	if (!env->daemon->predecessor || state_file_load(&state_json_message, path, &text) < 0)
+	if (!env->daemon->predecessor ||
+	    saved_path(SAVED_BESIDE_SOCKET, "certificates", path) < 0 ||
+	    state_file_load(&state_json_message, path, &text) < 0)
 		return 0;
 	(void)state_file_remove(&state_json_message, path); /* valid only for this upgrade */
 	CLEANUP(json_drop)

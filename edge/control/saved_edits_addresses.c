@@ -3,8 +3,6 @@
  * saved_edits_addresses: saves and restores an operator's run-time changes to pools (origins.json),
  * the origins' resolved addresses (addresses.json), and the key of sticky cookies (sticky.key).
  */
-#include <stdio.h>
-
 #include "cluster/identity/keyring_format.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -90,19 +88,13 @@ void edge_save_addresses(struct edge_control *control)
 	control->addresses_hash = hash;
 }
 
-/* The file lies beside the upgrade socket, whose directory exists and is writable. */
-static void upgrade_origins_path(const struct edge_control *control, char *ret_path)
-{
-	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.origins",
-		 control->env.initial->edge->process.upgrade_socket);
-}
-
 void edge_save_for_successor(const struct edge_control *control)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(json_drop) json_t *root = dns_cache_to_json(control->env.origins, true);
 
-	upgrade_origins_path(control, path);
+	if (saved_path(SAVED_BESIDE_SOCKET, "origins", path) < 0)
+		return;
 	int r = state_file_save_json(&state_json_message, path, root);
 	if (r < 0)
 		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
@@ -114,8 +106,8 @@ static int inherit_origins(struct edge_control *control)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	upgrade_origins_path(control, path);
-	if (!control->daemon.predecessor || state_file_load(&state_json_message, path, &text) < 0)
+	if (!control->daemon.predecessor || saved_path(SAVED_BESIDE_SOCKET, "origins", path) < 0 ||
+	    state_file_load(&state_json_message, path, &text) < 0)
 		return 0;
 	(void)state_file_remove(&state_json_message, path); /* valid only for this upgrade */
 	return err_pass(dns_cache_parse(buf_span(&text), path, &control->env.origins));

@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "daemon/problems/problem.h"
 
 /* After a start, the wait for other members to report the purges that this edge has missed. */
@@ -482,19 +482,12 @@ static const struct state_file horizon_file = {
 	.format = &format_plain, .mode = 0600, .no_sync = true, .no_retry = true, .is_shared = true
 };
 
-static void horizon_file_path(const struct cluster_purge *purges, char *ret_path)
-{
-	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.horizon",
-		 purges->env->initial->edge->process.upgrade_socket);
-}
-
 const struct purge_sources *cluster_purge_hand_over(const struct cluster_purge *purges)
 {
 	const uint64_t *horizon_us = &purges->horizon_us;
 	char path[SMALL_FILE_PATH_MAX];
 
-	horizon_file_path(purges, path);
-	if (purges->env->daemon->cluster &&
+	if (purges->env->daemon->cluster && saved_path(SAVED_BESIDE_SOCKET, "horizon", path) == 0 &&
 	    state_file_save(&horizon_file, path, span_of(horizon_us, sizeof(*horizon_us))) < 0 &&
 	    *horizon_us)
 		(void)revalidate_stores(purges->env->config, SPAN_NONE, 0);
@@ -509,11 +502,11 @@ static uint64_t initial_horizon_us(const struct cluster_purge *purges, bool *ret
 	char path[SMALL_FILE_PATH_MAX];
 
 	*ret_is_inherited = false;
-	if (!purges->env->daemon->predecessor)
+	if (!purges->env->daemon->predecessor ||
+	    saved_path(SAVED_BESIDE_SOCKET, "horizon", path) < 0)
 		return horizon_us;
 	CLEANUP(buf_fini) struct buf saved;
 	buf_init(&saved, SMALL_FILE_PATH_MAX);
-	horizon_file_path(purges, path);
 	int r = state_file_load(&horizon_file, path, &saved);
 	*ret_is_inherited = r == 0 && saved.len == sizeof(horizon_us);
 	if (*ret_is_inherited)

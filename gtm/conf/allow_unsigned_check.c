@@ -10,6 +10,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
+#include "gtm/conf/key_store.h"
 #include "gtm/dnssec/sig_store_file.h"
 #include "gtm/zone/wire.h"
 
@@ -102,8 +103,7 @@ static const char *tags_text(const struct key_tags *tags, char text[TAGS_TEXT])
 /* False: this GTM has no place for state. */
 static bool signed_list_path(const struct gtm_conf *gtm, char path[SMALL_FILE_PATH_MAX])
 {
-	const char *directory =
-		gtm->state_directory ? gtm->state_directory : gtm->cluster.conf.identity;
+	const char *directory = key_store_state(gtm);
 
 	if (directory)
 		return small_file_path(directory, "signed-zones", path) == 0;

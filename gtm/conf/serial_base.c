@@ -3,8 +3,9 @@
 
 #include "core/base/error.h"
 #include "core/log/log.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/key_store.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/dnssec/zone_update_incremental.h"
@@ -13,7 +14,8 @@
 
 enum { MAX_FILE_BYTES = 64 << 20 };
 
-#define SAVED_FORMAT "{s:I, s:I, s:I, s:I, s:b, s:b}"
+#define SERIAL_BASE_FILE "serials.json"
+#define SAVED_FORMAT     "{s:I, s:I, s:I, s:I, s:b, s:b}"
 
 /* What the zone was before this load. */
 struct serial_past {
@@ -84,14 +86,9 @@ static json_t *read_saved_serials(const char *path)
 	return json_object();
 }
 
-const char *serial_base_directory(const struct gtm_conf *gtm)
-{
-	return gtm->state_directory ?: gtm->cluster.conf.identity;
-}
-
 json_t *serial_base_load(const struct gtm_conf *gtm)
 {
-	const char *dir = serial_base_directory(gtm);
+	const char *dir = key_store_state(gtm);
 	char path[SMALL_FILE_PATH_MAX];
 
 	return dir && small_file_path(dir, SERIAL_BASE_FILE, path) == 0 ? read_saved_serials(path)
@@ -100,8 +97,12 @@ json_t *serial_base_load(const struct gtm_conf *gtm)
 
 /* A removed zone stays listed, because an undo may bring it back. The saved serial excludes the
  * sequence, which is in the journal. */
-void serial_base_save(const struct gtm_config *config, const char *path)
+void serial_base_save(const struct gtm_config *config)
 {
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (saved_path(SAVED_IN_STATE_OR_IDENTITY, SERIAL_BASE_FILE, path) < 0)
+		return;
 	CLEANUP(json_drop) json_t *saved = read_saved_serials(path);
 	CLEANUP(json_drop)
 	json_t *zones = json_copy(disk_call_hung() ? config->saved_serials : saved);

@@ -9,8 +9,6 @@
 #include "core/base/json.h"
 #include "gtm/dnssec/zone_sign.h"
 
-#define SERIAL_BASE_FILE "serials.json"
-
 struct gtm_conf;
 struct gtm_config;
 struct gtm_config_served;
@@ -29,12 +27,10 @@ struct serial_base {
 	uint64_t rollback_source; /* of the version before this one */
 };
 
-/* NULL: the bases are not saved. */
-const char *serial_base_directory(const struct gtm_conf *gtm);
 /* The saved bases by zone name; empty if the file is missing or damaged. NULL without memory. */
 json_t *serial_base_load(const struct gtm_conf *gtm);
 /* Writes them if they have changed, and logs errors. Control thread. */
-void serial_base_save(const struct gtm_config *config, const char *path);
+void serial_base_save(const struct gtm_config *config);
 
 /* Sets config->serials[i] for the zone that was just loaded, and replaces *zone if its serial must
  * be higher. `signer` may be NULL. Errors: those of zone_update(). */

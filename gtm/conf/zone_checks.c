@@ -3,6 +3,7 @@
 
 #include "core/base/obj.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/key_store.h"
 #include "gtm/conf/transferable_check.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/zone/alias_owner_list.h"
@@ -150,7 +151,7 @@ static void check_serial_is_saved(const struct gtm_config *config, size_t i)
 {
 	const struct gtm_zone_conf *conf = &config->gtm->dns.zones[i];
 
-	if (serial_base_directory(config->gtm) || config->serials[i].has_clock ||
+	if (key_store_state(config->gtm) || config->serials[i].has_clock ||
 	    !has_changing_addresses(config->gtm, conf, zone_set_at(config->zones, i)))
 		return;
 	(void)conf_refuse(

@@ -6,17 +6,8 @@
 #include "gtm/control/serial_sync.h"
 
 #include "core/base/error.h"
-#include "core/state/saved_state.h"
 #include "daemon/problems/problem.h"
 #include "gtm/dnssec/soa_serial.h"
-
-void serial_sync_save(const struct serial_sync *sync)
-{
-	char path[SMALL_FILE_PATH_MAX];
-
-	if (saved_path(SAVED_IN_STATE_OR_IDENTITY, SERIAL_BASE_FILE, path) == 0)
-		serial_base_save(*sync->config, path);
-}
 
 void serial_sync_updated(const struct serial_sync *sync, size_t i)
 {
@@ -28,7 +19,7 @@ void serial_sync_updated(const struct serial_sync *sync, size_t i)
 	dynamic->is_rebased = false;
 	dynamic->served_sequence = dynamic_records_version(dynamic->store->records)->sequence;
 	(*sync->config)->serials[i].base = dynamic->base.serial;
-	serial_sync_save(sync);
+	serial_base_save(*sync->config);
 }
 
 /* Queues the zone's next version, whose serial starts from `base`. */

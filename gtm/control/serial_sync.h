@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * serial_sync: saves the zones' serial bases (gtm/conf/serial_base.h), and gossips the raised ones,
- * so that a GTM that missed an undo serves the same serial as the others. Control thread.
+ * serial_sync: gossips the zones' raised serial bases (gtm/conf/serial_base.h), so that a GTM that
+ * missed an undo serves the same serial as the others. Control thread.
  */
 #pragma once
 
@@ -20,8 +20,6 @@ struct serial_sync {
 	struct notifier *notifier;
 };
 
-/* Call it when the zones have been replaced. */
-void serial_sync_save(const struct serial_sync *sync);
 /* Call it when a batch of dynamic updates has replaced the i-th zone. */
 void serial_sync_updated(const struct serial_sync *sync, size_t i);
 /* Queues the i-th zone's next version with these edits, and supplies their signer and a higher

@@ -44,7 +44,7 @@ int gtm_publish_table(struct gtm_control *control)
 
 void gtm_save_zone_state(const struct gtm_control *control)
 {
-	serial_sync_save(&control->serials);
+	serial_base_save(control->config);
 	if (!control->is_provisional)
 		signed_zones_save(control->initial->gtm, control->config);
 }
