@@ -581,6 +581,7 @@ meridian_unit_test(gtm/update/test_dynamic_transfer.c test-dynamic-fixture gtm-l
 meridian_unit_test(gtm/update/test_dynamic_fork_detect.c gtm-lib)
 meridian_unit_test(gtm/xfr/test_xfr_parse.c gtm-lib)
 meridian_unit_test(gtm/xfr/test_zone_set_batch.c gtm-lib)
+meridian_unit_test(gtm/delegation/test_delegation_alerts.c gtm-lib)
 meridian_unit_test(gtm/xfr/test_xfr_load.c gtm-lib)
 meridian_unit_test(gtm/zone/test_ixfr_apply.c gtm-lib)
 meridian_unit_test(gtm/zone/test_nsec3_hash.c gtm-lib)
