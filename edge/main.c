@@ -11,8 +11,9 @@
 static int compile_edge_config(struct conf *conf, struct buf *errors, void **ret_config)
 {
 	struct edge_config *config = NULL;
-	int r = edge_config_compile(conf, NULL, (struct edge_certs_reload){ 0 }, errors, &config);
+	int r = edge_config_compile(conf, NULL, (struct edge_certs_reload){ 0 }, &config);
 
+	(void)errors;
 	*ret_config = config;
 	return r;
 }

@@ -27,7 +27,7 @@ static void check_gtm_config(const void *arg, const char *path, struct buf *warn
 				    ? member_cache_read_view(&config->gtm->cluster.conf)
 				    : NULL;
 
-	steer_warnings_print(&config->steering.conf, view, path, warnings);
+	steer_warnings_print(&config->steering.conf, view, path, warnings, NULL);
 	view_unref(view);
 }
 

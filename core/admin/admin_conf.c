@@ -62,9 +62,10 @@ static void admin_files_check(struct conf *conf, const struct admin_section *adm
 
 	for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
 		if (*paths[i] && access(*paths[i], F_OK) < 0 && errno == ENOENT)
-			conf_warn(conf, paths[i], "cannot %s without %s, which does not exist",
-				  paths[i] == &admin->token_file ? "start" : "serve `admin.tls`",
-				  *paths[i]);
+			conf_warn_host(conf, paths[i], "cannot %s without %s, which does not exist",
+				       paths[i] == &admin->token_file ? "start"
+								      : "serve `admin.tls`",
+				       *paths[i]);
 	}
 	path_output_warn(conf, &admin->socket, "socket");
 	path_output_warn(conf, &admin->audit_log, "audit_log");

@@ -171,6 +171,8 @@ struct conf_error {
 	size_t file_index;     /* in the order of reading; 0: the main file */
 	unsigned line, column; /* from 1; 0: the file as a whole */
 	char text[512];
+	const char *label;  /* for conf_print_labelled(); NULL: that of its list */
+	const char *effect; /* of an invalid entry */
 };
 enum { CONF_MAX_ERRORS = 100 };
 size_t conf_n_errors(const struct conf *conf);
@@ -193,6 +195,12 @@ __attribute__((format(printf, 4, 5))) bool conf_refuse(struct conf *conf, const 
 /* As conf_error(), for a warning. The configuration stays valid. */
 __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const void *value,
 						     const char *fmt, ...);
+/* As conf_warn(), for a file or user that this host lacks. */
+__attribute__((format(printf, 3, 4))) void conf_warn_host(struct conf *conf, const void *value,
+							  const char *fmt, ...);
+/* As conf_error(), for a file that failed to load with `r`. The host is the cause if a file is
+ * missing or not readable. */
+void conf_file_error(struct conf *conf, const void *value, int r, const char *text);
 /* The line of a bound value; 0: not in the file. */
 unsigned conf_line(const struct conf *conf, const void *value);
 /* The text of a bound scalar before ${...} was substituted. NULL: nothing was. */
@@ -202,6 +210,12 @@ const char *conf_template(const struct conf *conf, const void *value);
 bool conf_is_set(const struct conf *conf, const void *value);
 /* All errors as "file:line:column: text" lines, and a last line that counts them. */
 void conf_print_errors(const struct conf *conf, struct buf *out);
+/* Its two parts. None of the three prints anything if there are no errors. */
+void conf_print_error_lines(const struct conf *conf, struct buf *out);
+void conf_print_error_count(const struct conf *conf, struct buf *out);
+/* The errors and warnings for programs, as "LABEL\tEFFECT\tfile:line:column: text" lines. See
+ * --list-findings in docs/reference/configuration.md. */
+void conf_print_labelled(const struct conf *conf, struct buf *out);
 /* All warnings as "file:line:column: warning: text" lines; nothing when there are none. */
 void conf_print_warnings(const struct conf *conf, struct buf *out);
 /* The same for what a new revision could not have: the invalid entries and former key names of a

@@ -5,8 +5,10 @@
 #include "core/conf/conf_priv.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "core/base/obj.h"
 #include "core/base/url_redact.h"
@@ -21,17 +23,16 @@ static bool error_is_after(const struct conf_error *error, const struct conf_pos
 	return error->line != pos->line ? error->line > pos->line : error->column > pos->column;
 }
 
-__attribute__((format(printf, 4, 0))) static void insert_conf_error(const struct conf *conf,
-								    struct conf_errors *errors,
-								    const struct conf_pos *pos,
-								    const char *fmt, va_list args)
+__attribute__((format(printf, 4, 0))) static struct conf_error *
+insert_conf_error(const struct conf *conf, struct conf_errors *errors, const struct conf_pos *pos,
+		  const char *fmt, va_list args)
 {
 	static const struct conf_pos whole_file;
 	size_t i = errors->n;
 
 	if (errors->n == CONF_MAX_ERRORS) {
 		errors->more = true;
-		return;
+		return NULL;
 	}
 	pos = pos ? pos : &whole_file;
 	for (; i > 0 && error_is_after(&errors->at[i - 1], pos); i--)
@@ -50,23 +51,18 @@ __attribute__((format(printf, 4, 0))) static void insert_conf_error(const struct
 	snprintf(error->text + len, sizeof(error->text) - len, "%s",
 		 pos->has_reference && errors == &conf->errors ? "; " CONF_INTERPOLATE_HINT : "");
 	errors->n++;
+	return error;
 }
 
-void conf_report(struct conf *conf, struct conf_errors *list, struct conf_pos pos, const char *fmt,
-		 ...)
+struct conf_error *conf_report(struct conf *conf, struct conf_errors *list, struct conf_pos pos,
+			       const char *fmt, ...)
 {
 	va_list args;
 
 	va_start(args, fmt);
-	insert_conf_error(conf, list, &pos, fmt, args);
+	struct conf_error *error = insert_conf_error(conf, list, &pos, fmt, args);
 	va_end(args);
-}
-
-/* Skips the linear search, and returns NULL, if the list is full. */
-static const struct conf_pos *error_pos(const struct conf *conf, const struct conf_errors *errors,
-					const void *value)
-{
-	return errors->n < CONF_MAX_ERRORS ? conf_pos_find(conf, value) : NULL;
+	return error;
 }
 
 bool conf_is_in_damaged_section(const struct conf *conf, const void *value)
@@ -83,15 +79,26 @@ bool conf_is_in_damaged_section(const struct conf *conf, const void *value)
 	return conf->is_unbound || (conf->lacks_names && !(pos && pos->is_path));
 }
 
+__attribute__((format(printf, 5, 0))) static void
+report_at_value(struct conf *conf, struct conf_errors *list, const char *label, const void *value,
+		const char *fmt, va_list args)
+{
+	MUST(conf->kind == CONF_KIND);
+	if (list->more || conf_is_in_damaged_section(conf, value))
+		return;
+	struct conf_error *error =
+		insert_conf_error(conf, list, conf_pos_find(conf, value), fmt, args);
+
+	if (error)
+		error->label = label;
+}
+
 void conf_error(struct conf *conf, const void *value, const char *fmt, ...)
 {
 	va_list args;
 
-	MUST(conf->kind == CONF_KIND);
-	if (conf->errors.more || conf_is_in_damaged_section(conf, value))
-		return;
 	va_start(args, fmt);
-	insert_conf_error(conf, &conf->errors, error_pos(conf, &conf->errors, value), fmt, args);
+	report_at_value(conf, &conf->errors, NULL, value, fmt, args);
 	va_end(args);
 }
 
@@ -99,13 +106,33 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 {
 	va_list args;
 
-	MUST(conf->kind == CONF_KIND);
-	if (conf->warnings.more || conf_is_in_damaged_section(conf, value))
-		return;
 	va_start(args, fmt);
-	insert_conf_error(conf, &conf->warnings, error_pos(conf, &conf->warnings, value), fmt,
-			  args);
+	report_at_value(conf, &conf->warnings, NULL, value, fmt, args);
 	va_end(args);
+}
+
+void conf_warn_host(struct conf *conf, const void *value, const char *fmt, ...)
+{
+	va_list args;
+
+	va_start(args, fmt);
+	report_at_value(conf, &conf->warnings, "host-warning", value, fmt, args);
+	va_end(args);
+}
+
+void conf_file_error(struct conf *conf, const void *value, int r, const char *text)
+{
+	if (conf->errors.more || conf_is_in_damaged_section(conf, value))
+		return;
+	const struct conf_pos *pos = conf_pos_find(conf, value);
+	struct conf_error *error =
+		conf_report(conf, &conf->errors, pos ? *pos : (struct conf_pos){ 0 }, "%s", text);
+
+	/* Some loaders return -EINVAL for every failure. */
+	if (r == -EINVAL && pos && pos->is_path && access(*(const char *const *)value, R_OK) < 0)
+		r = -errno;
+	if (error && (r == -ENOENT || r == -EACCES))
+		error->label = "host-error";
 }
 
 size_t conf_n_errors(const struct conf *conf)
@@ -118,23 +145,56 @@ const struct conf_error *conf_error_at(const struct conf *conf, size_t i)
 	return i < conf->errors.n ? &conf->errors.at[i] : NULL;
 }
 
+static void print_conf_error(const struct conf_error *error, const char *word, struct buf *out)
+{
+	if (error->line > 0)
+		buf_printf(out, "%s:%u:%u: %s%s\n", error->file, error->line, error->column, word,
+			   error->text);
+	else
+		buf_printf(out, "%s: %s%s\n", error->file, word, error->text);
+}
+
 static void print_error_list(const struct conf_errors *errors, const char *word, struct buf *out)
+{
+	for (size_t i = 0; i < errors->n; i++)
+		print_conf_error(&errors->at[i], word, out);
+}
+
+static void print_labelled_list(const struct conf_errors *errors, const char *label,
+				struct buf *out)
 {
 	for (size_t i = 0; i < errors->n; i++) {
 		const struct conf_error *error = &errors->at[i];
-		if (error->line > 0)
-			buf_printf(out, "%s:%u:%u: %s%s\n", error->file, error->line, error->column,
-				   word, error->text);
-		else
-			buf_printf(out, "%s: %s%s\n", error->file, word, error->text);
+
+		buf_printf(out, "%s\t%s\t", error->label ?: label, error->effect ?: "");
+		print_conf_error(error, "", out);
 	}
+}
+
+void conf_print_labelled(const struct conf *conf, struct buf *out)
+{
+	print_labelled_list(&conf->tolerated, "invalid", out);
+	print_labelled_list(&conf->renamed, "warning", out);
+	print_labelled_list(&conf->warnings, "warning", out);
+	print_labelled_list(&conf->errors, "error", out);
+}
+
+void conf_print_error_lines(const struct conf *conf, struct buf *out)
+{
+	print_error_list(&conf->errors, "", out);
+}
+
+void conf_print_error_count(const struct conf *conf, struct buf *out)
+{
+	if (conf->errors.n)
+		buf_printf(out, "%s: %zu error%s%s\n", conf->file, conf->errors.n,
+			   conf->errors.n == 1 ? "" : "s", conf->errors.more ? ", and more" : "");
 }
 
 void conf_print_errors(const struct conf *conf, struct buf *out)
 {
-	print_error_list(&conf->errors, "", out);
-	buf_printf(out, "%s: %zu error%s%s\n", conf->file, conf->errors.n,
-		   conf->errors.n == 1 ? "" : "s", conf->errors.more ? ", and more" : "");
+	conf_print_error_lines(conf, out);
+	conf_print_error_count(conf, out);
 }
 
 void conf_print_refused(const struct conf *conf, struct buf *out)

@@ -88,12 +88,16 @@ static void add_local_key(struct local_walk *walk, const struct conf_key *key, i
 	item->differs = !(compose_is_mergeable(walk->c, key, local) &&
 			  compose_is_mergeable(walk->c, key, revision)) &&
 			hash_key_value(walk, key, revision) != item->hash;
-	if (item->differs)
+	if (!item->differs)
+		return;
+	struct conf_error *warning =
 		conf_report(conf, &conf->warnings, item->pos,
 			    "overridden: `%.200s` has no effect, because the cluster's revision "
 			    "sets it at %.100s:%u; delete it here, and roll out a value for one "
 			    "member in nodes/NAME/",
 			    path, conf->files[item->owner.file_index]->name, item->owner.line);
+	if (warning)
+		warning->label = "overridden";
 }
 
 /* `revision` is the revision's value at the same place, or one that replaces a parent, or 0. */

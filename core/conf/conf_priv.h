@@ -173,8 +173,9 @@ void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mar
 const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at);
 
 /* conf_errors.c */
-__attribute__((format(printf, 4, 5))) void conf_report(struct conf *conf, struct conf_errors *list,
-						       struct conf_pos pos, const char *fmt, ...);
+/* Returns the entry, which is valid until the next report. NULL: the list is full. */
+__attribute__((format(printf, 4, 5))) struct conf_error *
+conf_report(struct conf *conf, struct conf_errors *list, struct conf_pos pos, const char *fmt, ...);
 /* Whether the value is in, or contains, a section that binding left incomplete. */
 bool conf_is_in_damaged_section(const struct conf *conf, const void *value);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */

@@ -52,8 +52,10 @@ bool conf_refuse(struct conf *conf, const void *value, const char *effect, const
 		return false;
 	}
 	conf->n_tolerated++;
-	conf_report(conf, &conf->tolerated, *conf_pos_find(conf, value), "%s. Until then, %s", text,
-		    effect);
+	struct conf_error *entry = conf_report(conf, &conf->tolerated, *conf_pos_find(conf, value),
+					       "%s. Until then, %s", text, effect);
+	if (entry)
+		entry->effect = arena_copy_str(&conf->arena, span_str(effect));
 	return true;
 }
 

@@ -57,10 +57,11 @@ void path_parent_warn(struct conf *conf, const void *pos, const char *path)
 	while (parent.len && !span_ends(parent, SPAN_LIT("/")))
 		parent.len--;
 	if (dir_is_missing(parent))
-		conf_warn(conf, pos,
-			  "cannot create %s, because the directory %.*s does not exist: create the "
-			  "directory, or correct the path",
-			  path, SPAN_FMT(without_final_slashes(parent)));
+		conf_warn_host(
+			conf, pos,
+			"cannot create %s, because the directory %.*s does not exist: create the "
+			"directory, or correct the path",
+			path, SPAN_FMT(without_final_slashes(parent)));
 }
 
 /* A relative path as it was written; else the whole path. */

@@ -9,7 +9,6 @@
  */
 #include "core/process/config_reload.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -35,12 +34,7 @@
 #include "core/process/systemd.h"
 #include "core/tls/skipped_certs.h"
 
-enum {
-	LOGGED_KEYS_BYTES = 500,
-	MAX_MESSAGE_BYTES = 64 * 1024,
-	NS_PER_USEC = 1000,
-	MAX_WAITING = 16
-};
+enum { LOGGED_KEYS_BYTES = 500, MAX_MESSAGE_BYTES = 1 << 20, NS_PER_USEC = 1000, MAX_WAITING = 16 };
 
 /* One reload or dry run, from the request to the result. */
 struct reload_attempt {
@@ -69,7 +63,9 @@ struct reload_attempt {
 	json_t *restart; /* the keys that would need a restart */
 	/* From reload_end(): */
 	int r;
-	struct span messages;
+	struct span messages; /* the warnings, the errors, and a line that counts those */
+	size_t errors_at, count_at;
+	json_t *missing_services;
 };
 
 struct reload {
@@ -246,24 +242,12 @@ static const char *reload_reason(int r)
 	return r > 0 ? "the file has errors" : err_text(r);
 }
 
-/* "FILE: 2 errors", which ends a list of errors. */
-static bool is_count_line(struct span line, const char *file)
-{
-	struct span rest = span_from(line, strlen(file));
-
-	return span_starts(line, span_str(file)) && span_starts(rest, SPAN_LIT(": ")) &&
-	       rest.len > 2 && isdigit(rest.at[2]);
-}
-
 static void log_reload_messages(const struct reload_attempt *attempt)
 {
-	static const char warning[] = ": warning: ";
-	struct span rest = attempt->messages, line;
+	struct span rest = span_first(attempt->messages, attempt->count_at), line;
 
-	while (span_cut(&rest, '\n', &line)) {
-		if (!line.len || (!rest.len && is_count_line(line, attempt->file)))
-			continue;
-		if (attempt->r != 0 && !memmem(line.at, line.len, warning, strlen(warning)))
+	while (rest.len && span_cut(&rest, '\n', &line)) {
+		if (attempt->r != 0 && line.at >= attempt->messages.at + attempt->errors_at)
 			LOG_ERROR("config.wrong", kv_span("at", line));
 		else
 			LOG_WARN("config.odd", kv_span("at", line));
@@ -404,7 +388,11 @@ static void write_reload_result(struct admin_request *request, void *arg)
 
 static void report_revision_outcome(struct reload_attempt *attempt)
 {
-	struct reload_outcome outcome = { .r = attempt->r, .messages = attempt->messages };
+	struct reload_outcome outcome = { .r = attempt->r,
+					  .messages =
+						  span_first(attempt->messages, attempt->count_at),
+					  .warnings_len = attempt->errors_at,
+					  .missing_services = attempt->missing_services };
 	reload_done_fn done = TAKE(attempt->done);
 	CLEANUP(buf_fini) struct buf used;
 
@@ -463,23 +451,42 @@ void reload_set_prediction(struct reload *reload, json_t *report)
 		json_decref(report);
 }
 
-void reload_end(struct reload *reload, int r, struct span messages)
+/* Errors in zone files and rule files also get bundle-relative names. Returns the new length. */
+static size_t shorten_messages(const struct conf *conf, struct buf *text, size_t from)
+{
+	if (text->len > from)
+		text->len =
+			from + conf_shorten_paths(conf, (char *)text->at + from, text->len - from);
+	return text->len;
+}
+
+static void collect_messages(struct reload_attempt *attempt, const struct reload_findings *findings,
+			     struct buf *text)
+{
+	if (!attempt->is_remote)
+		conf_print_warnings(attempt->conf, text);
+	buf_add(text, findings->warnings);
+	attempt->errors_at = shorten_messages(attempt->conf, text, 0);
+	buf_add(text, findings->errors);
+	conf_print_error_lines(attempt->conf, text);
+	attempt->count_at = shorten_messages(attempt->conf, text, attempt->errors_at);
+	conf_print_error_count(attempt->conf, text);
+	(void)shorten_messages(attempt->conf, text, attempt->count_at);
+	attempt->messages = buf_span(text);
+	attempt->missing_services = findings->missing_services;
+}
+
+void reload_end(struct reload *reload, int r, const struct reload_findings *findings)
 {
 	struct reload_attempt *attempt = TAKE(reload->current);
+	CLEANUP(buf_fini) struct buf messages;
 
+	buf_init(&messages, MAX_MESSAGE_BYTES);
 	if (!attempt) /* reload_stop() has ended it */
 		return;
-	/* Errors in zone files and rule files also get bundle-relative names. */
-	CLEANUP(free_drop)
-	char *shortened = attempt->conf && messages.len ? malloc(messages.len) : NULL;
-
-	if (shortened) {
-		memcpy(shortened, messages.at, messages.len);
-		messages = span_of(shortened,
-				   conf_shorten_paths(attempt->conf, shortened, messages.len));
-	}
 	attempt->r = r;
-	attempt->messages = messages;
+	if (findings)
+		collect_messages(attempt, findings, &messages);
 	if (!attempt->is_dry_run) {
 		log_reload_messages(attempt);
 		if (r == 0)
@@ -514,16 +521,12 @@ static void notify_reloading(void)
 /* Compiling would open any file that the text names, and errors would quote its contents. */
 static void end_syntax_check(struct reload *reload, struct conf *conf)
 {
-	CLEANUP(buf_fini) struct buf messages;
+	struct reload_findings findings = { 0 };
 
-	buf_init(&messages, MAX_MESSAGE_BYTES);
-	if (conf_n_errors(conf))
-		conf_print_errors(conf, &messages);
-	else
-		buf_add_str(&messages,
-			    "only the syntax was checked; a full check needs the member's "
-			    "admin socket\n");
-	reload_end(reload, conf_n_errors(conf) > 0, buf_span(&messages));
+	if (!conf_n_errors(conf))
+		findings.warnings = SPAN_LIT("only the syntax was checked; a full check needs the "
+					     "member's admin socket\n");
+	reload_end(reload, conf_n_errors(conf) > 0, &findings);
 }
 
 static void run_config_read(struct job *job)
@@ -543,7 +546,7 @@ static void on_config_read(struct mail *mail, bool dropped)
 		finish_reload_attempt(attempt);
 	} else if (attempt->read_r < 0) {
 		conf_free(TAKE(attempt->conf));
-		reload_end(reload, attempt->read_r, SPAN_NONE);
+		reload_end(reload, attempt->read_r, NULL);
 	} else if (attempt->is_remote) {
 		end_syntax_check(reload, attempt->conf);
 	} else {
@@ -577,7 +580,7 @@ static void begin_next_reload(void *arg)
 	int r = thread_pool_submit(reload->reader, &attempt->job);
 	attempt->is_reading = r == 0;
 	if (r < 0)
-		reload_end(reload, r, SPAN_NONE);
+		reload_end(reload, r, NULL);
 }
 
 /* Queues a reload of the file's path plus `suffix`, for a later iteration. NULL: out of memory. */

@@ -53,8 +53,10 @@ void reload_start(struct reload *reload);
 void reload_stop(struct reload *reload);
 
 struct reload_outcome {
-	int r; /* as for reload_end() */
-	struct span messages;
+	int r;                                  /* as for reload_end() */
+	struct span messages;                   /* lines: the warnings, and then the errors */
+	size_t warnings_len;                    /* the bytes before the errors */
+	json_t *missing_services;               /* as in struct reload_findings */
 	const json_t *changes, *restart_needed; /* with documented key names; NULL on failure */
 	json_t *prediction;                     /* from reload_set_prediction(); may be NULL */
 	/* NUL-terminated bundle-relative paths of the files and directories that this configuration
@@ -101,6 +103,12 @@ void reload_set_prediction(struct reload *reload, json_t *report);
 bool reload_may_refuse(const struct reload *reload);
 
 void reload_request(struct reload *reload); /* SIGHUP */
+/* What a program has found besides the errors and warnings that it has added to `conf`. */
+struct reload_findings {
+	struct span errors, warnings; /* lines */
+	/* {service: the end of the warning that no edge reports it}; borrowed, and may be NULL */
+	json_t *missing_services;
+};
 /* `r` is 0, positive for an invalid configuration, -EBUSY during a binary upgrade, or another
- * -errno. `messages` has the errors and warnings, one per line. */
-void reload_end(struct reload *reload, int r, struct span messages);
+ * -errno. With `findings` NULL, no message is reported. */
+void reload_end(struct reload *reload, int r, const struct reload_findings *findings);

@@ -29,7 +29,7 @@ enum { FIRST_GENERATOR_FLAG = 256 }; /* as getopt_long() returns it */
 
 struct cli_options {
 	const char *path;
-	bool check, is_strict, lists_entries, reload, print_help;
+	bool check, is_strict, lists_entries, lists_findings, reload, print_help;
 	int ready_fd;
 	struct cli_argument *args; /* owned; for the generator */
 	size_t n_args;
@@ -48,7 +48,7 @@ static void print_daemon_usage(const struct program *program, FILE *to)
 	if (program->generator)
 		fprintf(to, "       %s %s [OPTION...]\n", program->name, program->generator->usage);
 	fprintf(to,
-		"       %1$s --check [--strict | --list-invalid] FILE\n"
+		"       %1$s --check [--strict | --list-invalid | --list-findings] FILE\n"
 		"       %1$s --reload FILE\n"
 		"       %1$s --print-config-help | --version | --help\n",
 		program->name);
@@ -87,6 +87,8 @@ static void print_daemon_help(const struct program *program)
 	       "  --list-invalid       With --check, print only those entries, and that "
 	       "revision's\n"
 	       "                       former key names, on standard output.\n"
+	       "  --list-findings      With --check, print the errors and warnings with labels,\n"
+	       "                       for scripts, on standard output.\n"
 	       "  --reload             Reload the running process that uses FILE, and wait for\n"
 	       "                       the result. Starts a binary upgrade if one is needed.\n"
 	       "                       FILE must set admin.socket. SIGHUP reloads without it.\n"
@@ -149,6 +151,9 @@ static bool parse_daemon_option(const struct program *program, int c, struct cli
 		return true;
 	case 'i':
 		options->lists_entries = true;
+		return true;
+	case 'f':
+		options->lists_findings = true;
 		return true;
 	case 'l':
 		options->reload = true;
@@ -222,6 +227,7 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 {
 	struct option known[MAX_OPTIONS] = {
 		{ "check", no_argument, NULL, 'c' },
+		{ "list-findings", no_argument, NULL, 'f' },
 		{ "list-invalid", no_argument, NULL, 'i' },
 		{ "print-config-help", no_argument, NULL, 'p' },
 		{ "ready-fd", required_argument, NULL, 'r' },
@@ -241,7 +247,8 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 		if (!parse_daemon_option(program, c, options, ret_exit))
 			return false;
 	}
-	if ((options->is_strict || options->lists_entries) && !options->check)
+	if ((options->is_strict || options->lists_entries || options->lists_findings) &&
+	    !options->check)
 		return daemon_usage_error(program, ret_exit);
 	if (program->generator && options->n_args)
 		return generate_config_text(program, argv[optind], options, ret_exit);
@@ -285,12 +292,20 @@ static int read_startup_config(const struct program *program, const struct cli_o
 	return program->compile(conf_ref(*ret_conf), errors, ret_config);
 }
 
-static void print_invalid_entries(const struct conf *conf)
+/* `errors` are those that `conf` does not have. */
+static void print_check_list(const struct cli_options *options, const struct conf *conf,
+			     struct span errors)
 {
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_TEXT_BYTES);
-	conf_print_refused(conf, &text);
+	if (options->lists_findings) {
+		conf_print_labelled(conf, &text);
+		for (struct span line; errors.len && span_cut(&errors, '\n', &line);)
+			buf_printf(&text, "error\t\t%.*s\n", SPAN_FMT(line));
+	} else {
+		conf_print_refused(conf, &text);
+	}
 	fputs(buf_text(&text) ?: "", stdout);
 }
 
@@ -315,22 +330,27 @@ static void *load_startup_config(const struct program *program, const struct cli
 	const char *path = options->path;
 	struct conf *conf = NULL;
 	void *config = NULL;
-	struct buf errors;
+	CLEANUP(buf_fini) struct buf errors, messages;
 
 	buf_init(&errors, MAX_TEXT_BYTES);
+	buf_init(&messages, MAX_TEXT_BYTES);
 	int r = read_startup_config(program, options, &errors, &conf, &config);
 	if (config)
 		*ret_log = conf_section_get(conf, &log_section);
-	if (config && options->check && program->check)
-		program->check(config, path, &errors);
-	if (r >= 0)
-		fputs(buf_text(&errors), stderr);
+	if (r >= 0) {
+		conf_print_warnings(conf, &messages);
+		if (config && options->check && program->check)
+			program->check(config, path, &messages);
+		buf_add(&messages, buf_span(&errors));
+		conf_print_errors(conf, &messages);
+		fputs(buf_text(&messages), stderr);
+	}
 	if (config && options->print_help)
 		fwrite(options->text.at, 1, options->text.len, stdout);
-	else if (conf && options->lists_entries)
-		print_invalid_entries(conf);
+	else if (conf && (options->lists_entries || options->lists_findings))
+		print_check_list(options, conf, buf_span(&errors));
 	else if (config && options->check)
-		*ret_exit = print_check_verdict(options, conf, errors.len > 0);
+		*ret_exit = print_check_verdict(options, conf, messages.len > 0);
 	if (r == PROGRAM_CONFIG_INVALID) {
 		*ret_exit = PROCESS_EXIT_CONFIG;
 	} else if (r < 0) {
@@ -338,7 +358,6 @@ static void *load_startup_config(const struct program *program, const struct cli
 		*ret_exit = PROCESS_EXIT_FAILED;
 	}
 	conf_free(conf);
-	buf_fini(&errors);
 	return config;
 }
 

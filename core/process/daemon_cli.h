@@ -25,8 +25,8 @@ struct program_start {
 };
 
 enum program_read_outcome {
-	PROGRAM_CONFIG_OK = 0,      /* `errors` has the warnings, one per line */
-	PROGRAM_CONFIG_INVALID = 1, /* `errors` has the errors, one per line */
+	PROGRAM_CONFIG_OK = 0,
+	PROGRAM_CONFIG_INVALID = 1, /* `conf` has errors, or `errors` has others, one per line */
 };
 
 struct cli_flag {

@@ -41,6 +41,6 @@ void process_section_check(struct conf *conf, const struct process_section *proc
 	path_output_warn(conf, &process->pid_file, "pid_file");
 	path_output_warn(conf, &process->upgrade_socket, "upgrade_socket");
 	if (process->user && privileges_user_find(process->user, &user) == -ENOENT)
-		conf_warn(conf, &process->user, "cannot start as user \"%s\", which does not exist",
-			  process->user);
+		conf_warn_host(conf, &process->user,
+			       "cannot start as user \"%s\", which does not exist", process->user);
 }

@@ -37,19 +37,6 @@ static void print_directive_tables(struct buf *out)
 	}
 }
 
-/* The source's files and users may exist only on the host that will run the edge. */
-static bool depends_on_host(const char *message)
-{
-	static const char *const causes[] = { "No such file", "Permission denied", "does not exist",
-					      "no user" };
-
-	for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
-		if (strcasestr(message, causes[i]))
-			return true;
-	}
-	return false;
-}
-
 /* Reports a message from the edge at the source of that line of the result. */
 static void report_check_error(struct import *import, const struct daemon_finding *finding,
 			       const json_t *sources, const char *file)
@@ -64,7 +51,8 @@ static void report_check_error(struct import *import, const struct daemon_findin
 		place.file = import_copy(import, span_of(source, (size_t)(colon - source)));
 		place.line = (unsigned)number;
 	}
-	if (depends_on_host(text))
+	/* The source's files and users may exist only on the host that will run the edge. */
+	if (finding->depends_on_host)
 		import_report(
 			import, &place, FINDING_WARNING, "%s%s",
 			finding->is_warning ? "" : "the edge cannot start on this host: ", text);
@@ -81,11 +69,10 @@ static void check_result(struct ctl *ctl, struct import *import, struct span yam
 	struct daemon_finding finding;
 
 	buf_init(&errors, COMMAND_MAX_OUTPUT_BYTES);
-	if (daemon_check_run(ctl, "meridian-edge", &result, &errors))
+	if (daemon_check_run(ctl, "meridian-edge", &result, STDOUT_FILENO, &errors))
 		return;
-	struct span rest = buf_span(&errors), line;
-	while (span_cut(&rest, '\n', &line)) {
-		if (daemon_check_parse(line, &result, &finding))
+	for (struct span rest = buf_span(&errors); daemon_check_next(&rest, &finding);) {
+		if (daemon_check_locate(&finding, &result))
 			report_check_error(import, &finding, sources, file);
 	}
 }

@@ -26,34 +26,47 @@ void memory_file_close(struct memory_file *file)
 }
 
 bool daemon_check_run(struct ctl *ctl, const char *daemon, const struct memory_file *file,
-		      struct buf *messages)
+		      int stream, struct buf *out)
 {
 	char program[SMALL_FILE_PATH_MAX];
 	const union program_words words = { { sibling_program(daemon, program), "--check",
-					      file->path } };
-	int r = file->fd < 0 ? file->fd : spawn_and_wait(words, messages);
+					      "--list-findings", file->path } };
+	int r = file->fd < 0 ? file->fd : spawn_and_read(words, stream, out);
 
-	if (r < 0)
-		command_warn(ctl,
-			     "the result is not checked, because %s cannot run (%s); run `%s "
-			     "--check` on it",
-			     daemon, err_text(r), daemon);
-	return r <= 0;
+	if (r >= 0 && r != COMMAND_USAGE)
+		return r == 0;
+	command_warn(
+		ctl,
+		"the result is not checked, because %s cannot run (%s); run `%s --check` on it",
+		daemon, r < 0 ? err_text(r) : "it is older than meridianctl", daemon);
+	return true;
 }
 
-bool daemon_check_parse(struct span message, const struct memory_file *file,
-			struct daemon_finding *ret_finding)
+bool daemon_check_next(struct span *rest, struct daemon_finding *ret_finding)
 {
-	const struct span warning = SPAN_LIT("warning: ");
-	struct span part;
+	struct span line, label = SPAN_NONE, effect;
+
+	if (!rest->len || !span_cut(rest, '\n', &line))
+		return false;
+	(void)span_cut(&line, '\t', &label);
+	(void)span_cut(&line, '\t', &effect);
+	*ret_finding = (struct daemon_finding){
+		.is_warning = span_ends(label, SPAN_LIT("warning")),
+		.depends_on_host = span_starts(label, SPAN_LIT("host-")),
+		.text = line,
+	};
+	return true;
+}
+
+bool daemon_check_locate(struct daemon_finding *finding, const struct memory_file *file)
+{
+	struct span rest = finding->text, part;
 	uint64_t line;
 
-	if (!span_cut(&message, ':', &part) || !span_eq(part, span_str(file->path)) ||
-	    !span_cut(&message, ':', &part) || !span_to_u64(part, SIZE_MAX, &line))
+	if (!span_cut(&rest, ':', &part) || !span_eq(part, span_str(file->path)) ||
+	    !span_cut(&rest, ':', &part) || !span_to_u64(part, SIZE_MAX, &line))
 		return false;
-	message = span_trim(span_from(message, span_find(message, ' ')));
-	bool is_warning = span_starts(message, warning);
-	*ret_finding = (struct daemon_finding){ line, is_warning,
-						span_from(message, is_warning ? warning.len : 0) };
+	finding->line = line;
+	finding->text = span_trim(span_from(rest, span_find(rest, ' ')));
 	return true;
 }

@@ -53,20 +53,12 @@ static bool passes_gtm_check(struct ctl *ctl, struct route53 *r53)
 	buf_add(&text, buf_span(&r53->steer));
 	CLEANUP(memory_file_close) struct memory_file yaml = memory_file_of(buf_span(&text));
 	buf_reset(&text);
-	bool passes = daemon_check_run(ctl, "meridian-gtm", &yaml, &text);
-	struct span rest = buf_span(&text), line;
-	while (span_cut(&rest, '\n', &line)) {
-		const struct span skipped = SPAN_LIT("invalid entry: ");
-		bool is_in_yaml = daemon_check_parse(line, &yaml, &finding);
-		bool is_skipped = is_in_yaml && span_starts(finding.text, skipped);
-		bool is_warning = is_in_yaml && finding.is_warning && !is_skipped;
+	bool passes = daemon_check_run(ctl, "meridian-gtm", &yaml, STDOUT_FILENO, &text);
+	for (struct span rest = buf_span(&text); daemon_check_next(&rest, &finding);) {
+		bool is_in_yaml = daemon_check_locate(&finding, &yaml);
 
 		/* A warning about the zone file is the text of a warning about gtm.yaml. */
-		if (is_in_yaml)
-			line = span_from(finding.text, is_skipped ? skipped.len : 0);
-		bool is_in_zone = daemon_check_parse(line, &zone, &finding);
-		finding.is_warning = is_warning;
-		if (is_in_zone)
+		if (daemon_check_locate(&finding, &zone))
 			report_gtm_finding(r53, &finding,
 					   json_array_get(r53->zone_sources, finding.line - 1));
 		else if (is_in_yaml)
@@ -75,6 +67,8 @@ static bool passes_gtm_check(struct ctl *ctl, struct route53 *r53)
 				json_array_get(r53->steer_sources, finding.line - first_line));
 	}
 	if (!passes && n_errors == r53->import.n_errors) {
+		buf_reset(&text);
+		(void)daemon_check_run(ctl, "meridian-gtm", &yaml, STDERR_FILENO, &text);
 		finding = (struct daemon_finding){ .text = span_str(import_printf(
 							   &r53->import,
 							   "`meridian-gtm --check` fails: %.*s",

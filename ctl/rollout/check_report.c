@@ -6,7 +6,6 @@
  */
 #include "ctl/rollout/check_report.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 
 #include "core/base/release.h"
@@ -79,13 +78,6 @@ static void add_without_store_paths(struct buf *out, struct span line)
 	buf_add(out, line);
 }
 
-/* The last line of a member's errors, which names its local file and so differs for each member. */
-static bool is_error_count(const char *line)
-{
-	return fnmatch("*: [0-9]* error", line, 0) == 0 ||
-	       fnmatch("*: [0-9]* errors", line, 0) == 0;
-}
-
 /* A release cannot tell a later release's key from a misspelt one. */
 static void explain_earlier_release(struct rollout_client *client, const char *name)
 {
@@ -128,11 +120,12 @@ static void fetch_member_check(struct rollout_client *client, json_t *check, uin
 		return;
 	json_object_set(check, "changes", json_object_get(report, "changes"));
 	json_object_set(check, "prediction", json_object_get(report, "prediction"));
+	json_object_set(check, "missing_services", json_object_get(report, "missing_services"));
 	if (flag_at(check, "predicts_loss") && has_text(report, "result", "invalid"))
 		rest = SPAN_NONE; /* it repeats the prediction */
 	for (struct span line; rest.len > 0 && span_cut(&rest, '\n', &line); buf_reset(&text)) {
 		add_without_store_paths(&text, line);
-		if (text.len > 0 && buf_text(&text) && !is_error_count(buf_text(&text)))
+		if (text.len > 0 && buf_text(&text))
 			check_report_add_finding(json_object_get(client->result, "messages"),
 						 buf_text(&text), name);
 	}
@@ -174,21 +167,38 @@ static void fetch_check_sample(struct rollout_client *client, const json_t *chec
 	}
 }
 
-/* A GTM warns of a service that no edge has, although the same revision may add it. */
-static void drop_warnings_of_added_services(json_t *messages, const json_t *check)
+static bool any_check_adds_service(const json_t *checks, const char *service)
 {
-	char name[128], text[sizeof(name) + 40];
+	char key[128];
 
-	JSON_EACH (change, json_object_get(check, "changes")) {
-		if (json_object_get(change, "from") ||
-		    sscanf(string_at(change, "key"), "services[%127[^]]", name) != 1)
+	snprintf(key, sizeof(key), "services[%s]", service);
+	JSON_EACH (check, checks) {
+		JSON_EACH (change, json_object_get(check, "changes")) {
+			if (!json_object_get(change, "from") &&
+			    span_starts(span_at(change, "key"), span_str(key)))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* A GTM warns of a service that no edge has, although the same revision may add it. Its report says
+ * which warning that is, except in release 0.4.0. */
+static void drop_warnings_of_added_services(json_t *messages, const json_t *checks, json_t *gtm)
+{
+	const char *service;
+	json_t *warning;
+
+	json_object_foreach (json_object_get(gtm, "missing_services"), service, warning) {
+		if (!json_is_string(warning) || !any_check_adds_service(checks, service))
 			continue;
-		snprintf(text, sizeof(text), "No edge reports the service \"%s\"", name);
 		for (size_t i = json_array_size(messages); i-- > 0;) {
-			if (strstr(string_at(json_array_get(messages, i), "text"), text))
+			if (span_ends(span_at(json_array_get(messages, i), "text"),
+				      span_str(json_string_value(warning))))
 				json_array_remove(messages, i);
 		}
 	}
+	json_object_del(gtm, "missing_services");
 }
 
 static void print_check_table(struct buf *out, const json_t *checks)
@@ -270,7 +280,8 @@ bool check_report_show(struct rollout_client *client, const struct bundle *bundl
 							 "messages", "restart_needed"));
 	fetch_check_sample(client, checks, id);
 	JSON_EACH (check, checks)
-		drop_warnings_of_added_services(json_object_get(client->result, "messages"), check);
+		drop_warnings_of_added_services(json_object_get(client->result, "messages"), checks,
+						check);
 	if (with_table && !ctl->as_json)
 		print_check_table(&ctl->out, checks);
 	if (!number_at(entry, "restores"))

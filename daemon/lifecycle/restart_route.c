@@ -53,13 +53,11 @@ static void on_restart_lease_end(void *arg)
 static void on_restart_checked(const struct reload_outcome *outcome, void *arg)
 {
 	struct restart_route *route = arg;
-	struct span rest = outcome->messages, line = SPAN_LIT("");
+	struct span errors = span_from(outcome->messages, outcome->warnings_len);
 
-	while (span_cut(&rest, '\n', &line) &&
-	       memmem(line.at, line.len, ": warning: ", strlen(": warning: ")))
-		;
 	if (outcome->r != 0)
-		restart_release(route, "its configuration does not load: ", line);
+		restart_release(route, "its configuration does not load: ",
+				span_first(errors, span_find(errors, '\n')));
 	else if (!daemon_is_settled(route->daemon))
 		restart_release(route, "a binary upgrade is in progress", SPAN_LIT(""));
 	else if (route->state == RESTART_CHECKING)

@@ -197,7 +197,7 @@ static void load_check_list(struct check_runner *runner, const struct bundle_id 
 	for (size_t i = 0; is_bound && i < runner->list.n && runner->driver->validate; i++)
 		runner->driver->validate(runner->conf, &runner->list.at[i]);
 	if (runner->list.n && conf_n_errors(runner->conf))
-		conf_print_errors(runner->conf, errors);
+		conf_print_error_lines(runner->conf, errors);
 }
 
 enum rollout_result check_runner_prepare(struct check_runner *runner, enum rollout_result result)
@@ -214,7 +214,7 @@ enum rollout_result check_runner_prepare(struct check_runner *runner, enum rollo
 		return result;
 	load_check_list(runner, &local->subject.bundle, &errors);
 	if (errors.len || errors.failed) {
-		json_set_span(local->report, "messages", buf_span(&errors));
+		local_revision_set_errors(local, buf_span(&errors));
 		return RESULT_INVALID;
 	}
 	if (local->subject.is_forced)

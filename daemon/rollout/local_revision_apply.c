@@ -64,33 +64,44 @@ static void end_local_work(struct rollout *rollout)
 
 /* ---- reports ---- */
 
+void local_revision_set_errors(const struct local_revision *local, struct span errors)
+{
+	json_set_span(local->report, "messages", errors);
+	json_object_del(local->report, "first_error");
+}
+
 static void set_local_report(struct local_revision *local, const struct reload_outcome *outcome)
 {
+	struct span errors = span_from(outcome->messages, outcome->warnings_len);
+
 	json_decref(local->report);
 	local->report = json_pack("{s:o*, s:o*}", "changes", json_deep_copy(outcome->changes),
 				  "restart_needed", json_deep_copy(outcome->restart_needed));
 	json_object_set(local->report, "prediction", outcome->prediction);
+	json_object_set(local->report, "missing_services", outcome->missing_services);
 	json_set_span(local->report, "messages",
 		      outcome->r < 0 && outcome->messages.len == 0 ? span_str(err_text(outcome->r))
 								   : outcome->messages);
+	if (outcome->warnings_len)
+		json_set_span(local->report, "first_error",
+			      span_first(errors, span_find(errors, '\n')));
 }
 
 struct span local_revision_public_error(const json_t *report)
 {
-	struct span rest = span_str(json_string_value(json_object_get(report, "messages"))), line;
+	/* Only a report whose messages start with warnings has "first_error". */
+	struct span errors = span_at(report, json_object_get(report, "first_error") ? "first_error"
+										    : "messages");
+	struct span line = span_first(errors, span_find(errors, '\n'));
 
-	while (span_cut(&rest, '\n', &line)) {
-		if (!line.len || memmem(line.at, line.len, ": warning: ", strlen(": warning: ")))
-			continue;
-		const uint8_t *end = memmem(line.at, line.len, ": ", 2);
-		struct span place = span_first(line, end ? (size_t)(end - line.at) : 0);
-		bool is_place =
-			span_find(place, ':') < place.len && isdigit(place.at[place.len - 1]);
+	if (!line.len)
+		return span_str(prediction_needs_edges(json_object_get(report, "prediction"))
+					?: "see its log");
+	const uint8_t *end = memmem(line.at, line.len, ": ", 2);
+	struct span place = span_first(line, end ? (size_t)(end - line.at) : 0);
+	bool is_place = span_find(place, ':') < place.len && isdigit(place.at[place.len - 1]);
 
-		return span_first(is_place ? place : line, span_find(line, '"'));
-	}
-	return span_str(prediction_needs_edges(json_object_get(report, "prediction"))
-				?: "see its log");
+	return span_first(is_place ? place : line, span_find(line, '"'));
 }
 
 /* The revision may be why the previous process ended, so only a binary upgrade repeats its trial.
@@ -178,7 +189,7 @@ static void on_used_files_compared(struct rollout *rollout, bool differs)
 	local->n_final_failures = 0;
 	if (loss && !revision->plan_serial && !revision_allows_loss(revision)) {
 		local->result = RESULT_INVALID;
-		json_object_set_new(local->report, "messages", json_string(loss));
+		local_revision_set_errors(local, span_str(loss));
 	}
 }
 
@@ -234,13 +245,16 @@ static void on_final_check(const struct reload_outcome *outcome, void *arg)
 		return;
 	local->predicts_loss = local->needs_final_check = loss != NULL;
 	local->final_check_at = mono_add_ms(rollout_now(rollout), FINAL_CHECK_PAUSE_MS);
-	if (outcome->r != 0)
+	if (outcome->r != 0) {
 		set_local_report(local, outcome);
-	else if (loss && ++local->n_final_failures == FINAL_CHECKS)
-		json_object_set_new(local->report, "messages",
-				    json_sprintf("%s; if you intend this, use --force", loss));
-	else
+	} else if (loss && ++local->n_final_failures == FINAL_CHECKS) {
+		CLEANUP(json_drop)
+		json_t *text = json_sprintf("%s; if you intend this, use --force", loss);
+
+		local_revision_set_errors(local, span_str(json_string_value(text)));
+	} else {
 		return;
+	}
 	local->result = RESULT_FAILED;
 }
 

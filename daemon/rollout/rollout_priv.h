@@ -103,6 +103,8 @@ void rollout_audit(const struct rollout *rollout, const struct revision *revisio
 void local_revision_init(struct rollout *rollout);
 /* Call it once, after loading the saved log. */
 void local_revision_resume(struct rollout *rollout);
+/* Replaces the messages of the report. */
+void local_revision_set_errors(const struct local_revision *local, struct span errors);
 /* What anyone may know of the first error in a check's report. An error can quote the
  * configuration, so this is only its file, line and column, if it has them. */
 struct span local_revision_public_error(const json_t *report);

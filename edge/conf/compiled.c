@@ -53,7 +53,7 @@ static int pool_tls_create(struct edge_config *config, size_t i)
 	int r = tls_client_new(&conf, &config->pool_tls[i], text);
 
 	if (r < 0 && r != -ENOMEM)
-		conf_error(config->conf, &pool->tls.ca, "%s", text);
+		conf_file_error(config->conf, &pool->tls.ca, r, text);
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
@@ -254,11 +254,11 @@ static int compile_wait_queues(struct edge_config *config, const struct edge_con
 	return err_pass(r);
 }
 
-static void on_certs_error(void *arg, const void *place, const char *text)
+static void on_certs_error(void *arg, const void *place, int r, const char *text)
 {
 	struct edge_config *config = arg;
 
-	conf_error(config->conf, place, "%s", text);
+	conf_file_error(config->conf, place, r, text);
 }
 
 static int compile_access_log(struct edge_config *config, const struct access_log_conf *conf,
@@ -353,8 +353,8 @@ static int compile_page_list(struct edge_config *config, const struct error_page
 		return err_pass(r);
 	bool is_reported = r == -EINVAL && confs[item].body; /* by edge_conf_check() */
 	if (r < 0 && !is_reported)
-		conf_error(config->conf, confs[item].file ? &confs[item].file : &confs[item].body,
-			   "%s", text);
+		conf_file_error(config->conf,
+				confs[item].file ? &confs[item].file : &confs[item].body, r, text);
 	return 0;
 }
 
@@ -487,7 +487,7 @@ static int compile_guard(struct edge_config *config, const struct edge_config *b
 	if (r == 0)
 		guard_warnings_report(config->conf, conf, guard_warnings(config->guards[i]));
 	else if (!conf_is_stored_file(config->conf, place))
-		conf_error(config->conf, place, "%s", text);
+		conf_file_error(config->conf, place, r, text);
 	else if (conf_refuse(config->conf, place, GUARD_IS_CLOSED, "%s", text))
 		return err_pass(compile_closed_guard(config, i));
 	return 0;
@@ -593,8 +593,7 @@ static void key_log_open(struct edge_config *config)
 }
 
 int edge_config_compile(struct conf *conf, const struct edge_config *before,
-			struct edge_certs_reload certs, struct buf *errors,
-			struct edge_config **ret_config)
+			struct edge_certs_reload certs, struct edge_config **ret_config)
 {
 	struct edge_config *config = calloc(1, sizeof(*config));
 
@@ -610,12 +609,8 @@ int edge_config_compile(struct conf *conf, const struct edge_config *before,
 		key_log_open(config);
 	if (r == 0)
 		r = compile_sections(config, before, certs);
-	if (r == 0)
-		conf_print_warnings(config->conf, errors);
-	if (r == 0 && conf_n_errors(config->conf) > 0) {
-		conf_print_errors(config->conf, errors);
+	if (r == 0 && conf_n_errors(config->conf) > 0)
 		r = EDGE_CONFIG_INVALID;
-	}
 	if (r != 0) {
 		edge_config_unref(config);
 		return r < 0 ? err_pass(r) : r;

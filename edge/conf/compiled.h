@@ -42,8 +42,8 @@ struct edge_config {
 };
 
 enum edge_config_outcome {
-	EDGE_CONFIG_OK = 0,      /* `errors` has the warnings, one per line */
-	EDGE_CONFIG_INVALID = 1, /* `errors` has the warnings and the errors */
+	EDGE_CONFIG_OK = 0,
+	EDGE_CONFIG_INVALID = 1, /* `conf` has the errors */
 };
 
 /* Loads all that a parsed file names. `conf` may have errors, and is moved. State that survives a
@@ -51,8 +51,7 @@ enum edge_config_outcome {
  * while `before` is in use. Returns an outcome, -ENOMEM or -ECANCELED. The caller owns one
  * reference. */
 int edge_config_compile(struct conf *conf, const struct edge_config *before,
-			struct edge_certs_reload certs, struct buf *errors,
-			struct edge_config **ret_config);
+			struct edge_certs_reload certs, struct edge_config **ret_config);
 static inline struct edge_config *edge_config_ref(struct edge_config *config)
 {
 	snapshot_ref(&config->snapshot);

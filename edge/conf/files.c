@@ -95,8 +95,8 @@ static void file_types_check(struct conf *conf, const struct files_conf *files)
 static void files_root_check(struct conf *conf, const struct files_conf *files)
 {
 	if (files->root && access(files->root, R_OK | X_OK) < 0)
-		conf_warn(conf, &files->root, "cannot read the directory %s: %s", files->root,
-			  err_text(-errno));
+		conf_warn_host(conf, &files->root, "cannot read the directory %s: %s", files->root,
+			       err_text(-errno));
 	if (!file_can_open())
 		conf_error(conf, files,
 			   "`files` needs the openat2() system call: use Linux 5.6 or later, and "
@@ -177,8 +177,9 @@ void files_check(struct conf *conf, const struct route_conf *route)
 	if (files->strip_prefix && (route->rewrite.prefix || route->rewrite.path))
 		conf_error(conf, &files->strip_prefix,
 			   "\"strip_prefix\" and \"rewrite\" both change the path: remove one");
-	if (conf_n_errors(conf) == 0 && files_new(files, SPAN_NONE, &compiled, &place, text) < 0)
-		conf_error(conf, place, "%s", text);
+	int r = conf_n_errors(conf) ? 0 : files_new(files, SPAN_NONE, &compiled, &place, text);
+	if (r < 0)
+		conf_file_error(conf, place, r, text);
 	files_free(compiled);
 }
 

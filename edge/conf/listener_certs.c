@@ -114,7 +114,7 @@ static int cert_error_report(const struct certs_loader *loader, int r, const voi
 			     const char *text)
 {
 	if (r < 0 && r != -ENOMEM)
-		loader->on_error(loader->arg, place, text);
+		loader->on_error(loader->arg, place, r, text);
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
@@ -351,9 +351,10 @@ static int listener_certs_load(const struct certs_loader *loader, const struct c
 	return err_pass(closed_set_new(loader, *conf, ret_set));
 }
 
-static void on_renewal_error(void *first_error, const void *place, const char *text)
+static void on_renewal_error(void *first_error, const void *place, int r, const char *text)
 {
 	(void)place;
+	(void)r;
 	if (!*(char *)first_error)
 		snprintf(first_error, CERT_ERROR_TEXT, "%s", text);
 }

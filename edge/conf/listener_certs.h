@@ -30,7 +30,7 @@ struct edge_certs {
 };
 
 /* Reports an error. `place` is the address of the configuration value that caused it. */
-typedef void (*edge_certs_error_fn)(void *arg, const void *place, const char *text);
+typedef void (*edge_certs_error_fn)(void *arg, const void *place, int r, const char *text);
 
 struct edge_certs_reload {
 	const struct edge_certs *before; /* its unchanged certificates are reused; NULL: none */

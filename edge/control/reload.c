@@ -278,10 +278,10 @@ struct edge_reload_job {
 	struct edge_config *before; /* a reference */
 	bool is_dry_run;
 	int r;
-	struct edge_config *config; /* a reference; NULL after a dry run or a failure */
-	struct buf errors;
-	struct origin_watch *watch; /* owned; staged for `config` */
-	struct loop_timer timer;    /* for the next look at `watch` */
+	struct edge_config *config;  /* a reference; NULL after a dry run or a failure */
+	struct buf errors, warnings; /* besides those of `conf` */
+	struct origin_watch *watch;  /* owned; staged for `config` */
+	struct loop_timer timer;     /* for the next look at `watch` */
 	mono_t deadline;
 	struct edge_certs *served; /* a reference; NULL: no prediction is wanted */
 	struct view *view;         /* a reference, or NULL */
@@ -298,8 +298,7 @@ static void edge_reload_run(struct job *base)
 	const struct edge_certs_reload certs = { .before = loader->certs,
 						 .is_cancelled = &loader->is_stopping };
 
-	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors,
-				     &job->config);
+	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->config);
 	if (job->config && job->served && !job->sample.failed)
 		job->prediction = edge_predict(job->before, job->served, job->config,
 					       buf_span(&job->sample), job->view, &job->load);
@@ -323,10 +322,10 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 	if (r == 0 && config && config->is_revert && control->is_undo)
 		undo_purge(&control->env, control->upgrade_link, control->cluster_purge,
 			   job->before);
-	if (config && conf_n_errors(config->conf))
-		conf_print_errors(config->conf, &job->errors);
 	reload_set_prediction(control->daemon.reload, TAKE(job->prediction));
-	reload_end(control->daemon.reload, r, buf_span(&job->errors));
+	reload_end(control->daemon.reload, r,
+		   &(struct reload_findings){ .errors = buf_span(&job->errors),
+					      .warnings = buf_span(&job->warnings) });
 }
 
 static void edge_reload_free(struct edge_reload_job *job)
@@ -338,6 +337,7 @@ static void edge_reload_free(struct edge_reload_job *job)
 	edge_config_unref(job->config);
 	edge_config_unref(job->before);
 	buf_fini(&job->errors);
+	buf_fini(&job->warnings);
 	edge_certs_unref(job->served);
 	view_unref(job->view);
 	buf_fini(&job->sample);
@@ -395,7 +395,7 @@ static bool edge_reload_decide(struct edge_control *control, struct edge_reload_
 	if (lost)
 		refuse_lost_pool(job, (size_t)(lost - edge->pools));
 	else if (!may_wait)
-		buf_printf(&job->errors,
+		buf_printf(&job->warnings,
 			   "%s: warning: some new origins are not resolved or checked yet; see "
 			   "`meridianctl pool list`\n",
 			   control->daemon.start.path);
@@ -469,7 +469,7 @@ static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 
 	if (!job) {
 		conf_free(conf);
-		reload_end(control->daemon.reload, -ENOMEM, SPAN_NONE);
+		reload_end(control->daemon.reload, -ENOMEM, NULL);
 		return;
 	}
 	*job = (struct edge_reload_job){
@@ -480,6 +480,7 @@ static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.is_dry_run = is_dry_run,
 	};
 	buf_init(&job->errors, MAX_ERRORS_BYTES);
+	buf_init(&job->warnings, MAX_ERRORS_BYTES);
 	loop_timer_init(&job->timer, control->env.loop, on_staged_reload_timer, control);
 	if (reload_wants_prediction(control->daemon.reload))
 		copy_request_samples(control, job);

@@ -222,12 +222,8 @@ int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served
 	config->conf = conf;
 	config->gtm = conf_root(conf);
 	int r = compile_gtm_sections(config, served ? served : &nothing, &zone_errors);
-	if (r == 0)
-		conf_print_warnings(config->conf, errors);
 	if (r == 0 && (conf_n_errors(config->conf) || zone_errors.len)) {
 		buf_add(errors, buf_span(&zone_errors));
-		if (conf_n_errors(config->conf))
-			conf_print_errors(config->conf, errors);
 		if (served && served->ret_included)
 			buf_add(served->ret_included, buf_span(&config->included));
 		r = GTM_CONFIG_INVALID;

@@ -37,7 +37,8 @@ struct gtm_config {
 
 enum gtm_config_outcome {
 	GTM_CONFIG_OK = 0,
-	GTM_CONFIG_INVALID = 1, /* `errors` has one line for each error */
+	GTM_CONFIG_INVALID =
+		1, /* `conf` has errors, or `errors` has those of zones, one per line */
 };
 
 /* The running configuration during a reload; borrowed until the new one is compiled. */

@@ -25,8 +25,9 @@ struct gtm_reload_job {
 	struct target_prefetch prefetch;
 	/* Results. */
 	int r;
-	struct gtm_config *config; /* a reference, on success */
-	struct buf errors;
+	struct gtm_config *config;   /* a reference, on success */
+	struct buf errors, warnings; /* besides those of `conf` */
+	json_t *missing_services;
 	struct buf included; /* if the configuration is invalid */
 	/* A prediction is a second run of the job, because it needs the planner in between. */
 	struct dns_effects_side sides[2]; /* before and after; they own their decisions and plans */
@@ -61,8 +62,10 @@ static void gtm_reload_run(struct job *base)
 	if (reload->r != GTM_CONFIG_OK)
 		return;
 	if (reload->is_dry_run) {
+		reload->missing_services = json_object();
 		steer_warnings_print(&reload->config->steering.conf, reload->view,
-				     reload->control->daemon.start.path, &reload->errors);
+				     reload->control->daemon.start.path, &reload->warnings,
+				     reload->missing_services);
 		return;
 	}
 	const struct gtm_config *config = reload->config;
@@ -203,14 +206,15 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 		r = sock_offer_has_successor(control->daemon.offer)
 			    ? -EBUSY
 			    : gtm_apply_with_sockets(control, config);
-	if (config && conf_n_errors(config->conf))
-		conf_print_errors(config->conf, &reload->errors);
 	if (!reload->is_dry_run) {
 		buf_reset(&control->refused_included);
 		buf_add(&control->refused_included, buf_span(&reload->included));
 	}
 	reload_set_prediction(control->daemon.reload, TAKE(reload->prediction));
-	reload_end(control->daemon.reload, r, buf_span(&reload->errors));
+	reload_end(control->daemon.reload, r,
+		   &(struct reload_findings){ buf_span(&reload->errors),
+					      buf_span(&reload->warnings),
+					      reload->missing_services });
 }
 
 static void gtm_reload_free(struct gtm_reload_job *reload)
@@ -230,6 +234,8 @@ static void gtm_reload_free(struct gtm_reload_job *reload)
 	view_unref(reload->view);
 	target_prefetch_fini(&reload->prefetch);
 	buf_fini(&reload->errors);
+	buf_fini(&reload->warnings);
+	json_decref(reload->missing_services);
 	buf_fini(&reload->included);
 	free(reload);
 }
@@ -256,7 +262,7 @@ static void gtm_reload_submit(struct gtm_reload_job *reload)
 	if (r < 0) {
 		replica_set_release(control->replicas, REPLICA_HOLD_RELOAD);
 		gtm_reload_free(reload);
-		reload_end(control->daemon.reload, r, SPAN_NONE);
+		reload_end(control->daemon.reload, r, NULL);
 	}
 }
 
@@ -287,7 +293,7 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 
 	if (!reload) {
 		conf_free(conf);
-		reload_end(control->daemon.reload, -ENOMEM, SPAN_NONE);
+		reload_end(control->daemon.reload, -ENOMEM, NULL);
 		return;
 	}
 	*reload = (struct gtm_reload_job){
@@ -300,6 +306,7 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.is_new_revision = control->is_new_revision,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);
+	buf_init(&reload->warnings, MAX_ERRORS_BYTES);
 	buf_init(&reload->included, SIZE_MAX);
 	buf_init(&reload->sample, SIZE_MAX);
 	gtm_reload_submit(reload);

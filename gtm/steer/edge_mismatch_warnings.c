@@ -17,7 +17,8 @@ struct warning_list {
 	const struct view *view;
 	struct region_lookup regions;
 	json_t *messages;
-	size_t n_found; /* of the current kind */
+	json_t *missing_services; /* may be NULL */
+	size_t n_found;           /* of the current kind */
 };
 
 /* Counts one more warning. False if it is over the limit and must not be added. */
@@ -184,14 +185,17 @@ static void check_steered_services(struct warning_list *report, const char **nam
 		    steer_service_is_reported(report->view, service->name))
 			continue;
 		n_names = n_names ? n_names : list_reported(report->view, names);
-		if (count_warning(report))
-			add_steer_warning(report,
-					  "No edge reports the service \"%s\", which %s needs. It "
-					  "must match a "
-					  "`services[].name` on the edges.%s",
-					  service->name,
-					  service->lead ? service->lead->name : "a steered name",
-					  spelling_hint(service->name, names, n_names, text));
+		if (!count_warning(report))
+			continue;
+		size_t at = json_array_size(report->messages);
+		add_steer_warning(
+			report,
+			"No edge reports the service \"%s\", which %s needs. It must match a "
+			"`services[].name` on the edges.%s",
+			service->name, service->lead ? service->lead->name : "a steered name",
+			spelling_hint(service->name, names, n_names, text));
+		json_object_set(report->missing_services, service->name,
+				json_array_get(report->messages, at));
 	}
 	end_warning_kind(report, "steered services are reported by no edge");
 }
@@ -251,10 +255,13 @@ static bool any_reports_services(const struct view *view)
 	return false;
 }
 
-json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
+static json_t *list_steer_warnings(const struct steer_conf *conf, const struct view *view,
+				   json_t *missing_services)
 {
 	CLEANUP(free_drop) const char **names = malloc(MAX_CANDIDATES * sizeof(*names));
-	struct warning_list report = { .conf = conf, .view = view };
+	struct warning_list report = { .conf = conf,
+				       .view = view,
+				       .missing_services = missing_services };
 
 	if (!names)
 		return NULL;
@@ -270,10 +277,15 @@ json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
 	return report.messages;
 }
 
-void steer_warnings_print(const struct steer_conf *conf, const struct view *view,
-			  const char *prefix, struct buf *out)
+json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
 {
-	CLEANUP(json_drop) json_t *messages = steer_warnings(conf, view);
+	return list_steer_warnings(conf, view, NULL);
+}
+
+void steer_warnings_print(const struct steer_conf *conf, const struct view *view,
+			  const char *prefix, struct buf *out, json_t *missing_services)
+{
+	CLEANUP(json_drop) json_t *messages = list_steer_warnings(conf, view, missing_services);
 
 	for (size_t i = 0; i < json_array_size(messages); i++)
 		buf_printf(out, "%s: warning: %s\n", prefix,

@@ -15,6 +15,7 @@ enum { STEER_MAX_WARNINGS = 10 };
 bool steer_service_is_reported(const struct view *view, const char *service); /* by any edge */
 /* An array of messages, owned by the caller. `view` may be NULL. NULL: out of memory. */
 json_t *steer_warnings(const struct steer_conf *conf, const struct view *view);
-/* The same as lines of "PREFIX: warning: message". */
+/* The same as lines of "PREFIX: warning: message". The object `missing_services`, which may be
+ * NULL, gets the message about each service that no edge reports, by its name. */
 void steer_warnings_print(const struct steer_conf *conf, const struct view *view,
-			  const char *prefix, struct buf *out);
+			  const char *prefix, struct buf *out, json_t *missing_services);

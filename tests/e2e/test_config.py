@@ -130,6 +130,16 @@ def test_an_apply_that_is_interrupted_leaves_file_and_member_alike(member):
     assert path.read_text() == text and member.tool("diff") == "" and not list(path.parent.glob("*.next"))
 
 
+def test_a_failed_reload_logs_each_finding_at_its_level(member):
+    member.program.start()
+    member.program.path.write_text(member.text(workers="a: warning: b"))
+    member.tool("apply", status=78)
+    lines = member.program.log().splitlines()
+    error, = [line for line in lines if "config.wrong" in line]
+    assert "a: warning: b" in error
+    assert not any("1 error" in line for line in lines)
+
+
 def test_gauges_tell_of_a_wrong_file_and_of_what_waits_for_a_restart(member):
     member.program.start()
     member.program.path.write_text("{")

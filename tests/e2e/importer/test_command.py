@@ -220,6 +220,27 @@ def test_a_missing_certificate_is_a_warning(tmp_path):
     assert "warning: the edge cannot start on this host" in done.stderr and str(tmp_path / "a.crt") in done.stderr
 
 
+@pytest.mark.parametrize("body", [
+    f"location / {{ auth_basic x; auth_basic_user_file missing; {PROXY} }}",
+    "location / { proxy_pass https://127.0.0.1:8000; proxy_ssl_certificate missing; proxy_ssl_certificate_key missing; }"])
+def test_another_missing_file_is_a_warning(tmp_path, body):
+    done = run_import(tmp_path, server(body))
+    assert done.returncode == 0
+    assert f"warning: the edge cannot start on this host: {tmp_path / 'missing'}" in done.stderr
+
+
+def test_an_invalid_file_is_an_error_whatever_its_name(tmp_path):
+    (tmp_path / "no user").write_text("not a certificate")
+    done = run_import(tmp_path, server("listen 8443 ssl; ssl_certificate 'no user'; ssl_certificate_key 'no user';"))
+    assert done.returncode == 78 and "the edge refuses the translation" in done.stderr
+
+
+def test_a_missing_user_is_named_beside_a_missing_file(tmp_path):
+    site = server("listen 8443 ssl; ssl_certificate a.crt; ssl_certificate_key a.key;")
+    done = run_import(tmp_path, f"user not-on-this-host; events {{}} http {{ {site} }}")
+    assert done.returncode == 0 and 'warning: cannot start as user "not-on-this-host"' in done.stderr
+
+
 def test_the_reference_has_the_current_tables():
     page = (ROOT / "docs/reference/import.md").read_text()
     assert page.endswith(run_tool("meridianctl", "import", "reference")), "run tests/lint/regenerate"

@@ -57,7 +57,7 @@ static inline void edge_test_file(char *path, const char *text)
 	assert_int_equal(fclose(file), 0);
 }
 
-/* As edge_config_compile(), for a file. */
+/* As edge_config_compile(), for a file. `errors` gets its warnings and errors. */
 static inline int edge_config_read(const char *path, const struct edge_config *before,
 				   struct buf *errors, struct edge_config **ret_config)
 {
@@ -66,5 +66,11 @@ static inline int edge_config_read(const char *path, const struct edge_config *b
 	void *root;
 	int r = conf_read_file(path, &edge_section, &conf, &root);
 
-	return r < 0 ? r : edge_config_compile(conf, before, certs, errors, ret_config);
+	if (r < 0)
+		return r;
+	r = edge_config_compile(conf_ref(conf), before, certs, ret_config);
+	conf_print_warnings(conf, errors);
+	conf_print_errors(conf, errors);
+	conf_free(conf);
+	return r;
 }

@@ -88,7 +88,7 @@ static inline void expect_error(const char *part)
 
 	buf_init(&text, 1 << 20);
 	conf_print_errors(conf, &text);
-	if (!strstr(buf_text(&text), part ? part : ": 0 errors"))
+	if (part ? !strstr(buf_text(&text), part) : conf_n_errors(conf) > 0)
 		fail_msg("expected %s, found %s", part ? part : "no error", buf_text(&text));
 }
 

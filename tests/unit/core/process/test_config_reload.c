@@ -10,23 +10,21 @@
 static struct loop *loop;
 static struct reload *reload;
 static struct conf *applied;
+static struct reload_findings findings;
 static struct {
 	int r, n_calls;
-	size_t n_changes;
+	size_t n_changes, warnings_len;
 	char messages[256], used[64];
 } seen;
 
 static void begin_sample(struct conf *next, bool is_dry_run, void *arg)
 {
-	CLEANUP(buf_fini) struct buf messages;
 	int r = conf_n_errors(next) > 0;
 
 	(void)arg;
-	buf_init(&messages, 4096);
-	conf_print_errors(next, &messages);
 	if (r || is_dry_run)
 		conf_free(TAKE(next));
-	reload_end(reload, r, buf_span(&messages));
+	reload_end(reload, r, &findings);
 	if (next) {
 		conf_free(applied);
 		applied = next;
@@ -39,6 +37,7 @@ static void on_outcome(const struct reload_outcome *outcome, void *arg)
 	(void)arg;
 	seen.r = outcome->r;
 	seen.n_calls++;
+	seen.warnings_len = outcome->warnings_len;
 	seen.n_changes = json_array_size(outcome->changes);
 	snprintf(seen.messages, sizeof(seen.messages), "%.*s", SPAN_FMT(outcome->messages));
 	snprintf(seen.used, sizeof(seen.used), "%s",
@@ -53,6 +52,7 @@ static void open_reload(void)
 						       .begin = begin_sample };
 
 	seen.n_calls = 0;
+	findings = (struct reload_findings){ 0 };
 	put("one/edge.yaml", "services: [{name: a, file: a.txt}]\n");
 	put("one/a.txt", "");
 	put("bad/edge.yaml", "workers: many\n");
@@ -120,6 +120,23 @@ static void a_failed_revision_is_not_a_failed_file(void **state)
 	close_reload();
 }
 
+static void errors_are_told_from_warnings_by_their_place(void **state)
+{
+	(void)state;
+	open_reload();
+	findings.warnings = SPAN_LIT("a remark\n");
+	findings.errors = SPAN_LIT("zone: warning: is an invalid name\n");
+	assert_int_equal(run_revision("bad", true), 1);
+	struct span errors = span_from(span_str(seen.messages), seen.warnings_len), line;
+
+	assert_int_equal(seen.warnings_len, findings.warnings.len);
+	assert_true(span_starts(errors, findings.errors));
+	errors = span_from(errors, findings.errors.len);
+	assert_true(span_cut(&errors, '\n', &line) && span_starts(line, SPAN_LIT("edge.yaml:1:")));
+	assert_int_equal(errors.len, 0); /* no line counts them */
+	close_reload();
+}
+
 static void stopping_cancels_all_but_forgotten_callbacks(void **state)
 {
 	(void)state;
@@ -140,6 +157,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STAGED_TEST(a_revision_is_tried_applied_kept_and_dropped),
 		STAGED_TEST(a_failed_revision_is_not_a_failed_file),
+		STAGED_TEST(errors_are_told_from_warnings_by_their_place),
 		STAGED_TEST(stopping_cancels_all_but_forgotten_callbacks),
 	};
 

@@ -19,10 +19,11 @@ struct stage {
 	char text[256];
 };
 
-static void on_fault(void *arg, const void *place, const char *text)
+static void on_fault(void *arg, const void *place, int r, const char *text)
 {
 	struct stage *stage = arg;
 
+	assert_true(r < 0);
 	stage->n_faults++;
 	stage->place = place;
 	snprintf(stage->text, sizeof(stage->text), "%s", text);

@@ -43,7 +43,10 @@ static int read_plan_of_two(const char *zone, const char *other,
 	struct conf *parsed;
 	void *root;
 	assert_int_equal(conf_read_file(conf, &gtm_section, &parsed, &root), 0);
-	int r = gtm_config_compile(parsed, served, errors, ret_plan);
+	int r = gtm_config_compile(conf_ref(parsed), served, errors, ret_plan);
+	conf_print_warnings(parsed, errors);
+	conf_print_errors(parsed, errors);
+	conf_free(parsed);
 	unlink(file);
 	unlink(conf);
 	rmdir(folder);

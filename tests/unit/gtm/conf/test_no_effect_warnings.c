@@ -96,7 +96,10 @@ static void check_row(const struct row *row)
 	assert_int_equal(small_file_path(directory, "gtm.yaml", path), 0);
 	assert_int_equal(conf_read_text(span_str(text), path, &gtm_section, &conf, &root), 0);
 	buf_init(&messages, 65536);
-	int r = gtm_config_compile(conf, NULL, &messages, &plan);
+	int r = gtm_config_compile(conf_ref(conf), NULL, &messages, &plan);
+	conf_print_warnings(conf, &messages);
+	conf_print_errors(conf, &messages);
+	conf_free(conf);
 	const char *said = buf_text(&messages);
 	bool has_count = strstr(said, "gtm.yaml: ") != NULL; /* not after errors in a zone */
 	size_t n_lines = (row->expected != NULL) + has_count;
