@@ -52,10 +52,15 @@ class Site(ManagedCluster):
     def check_status(self) -> None:
         n_released = list(self.runs.values()).count(RELEASED)
         expected = [f"Members on {RELEASE}: {n_released} of {len(self.runs)}."] if 0 < n_released < len(self.runs) else []
-        for member in self.programs:
-            until(lambda: self.is_settled_at(member), f"{member.name} knows each member's version and revision", 60, 0.1)
+
+        def has_note(member: Program) -> bool:
             notes = [line for line in CURRENT.ctl(member, "status").splitlines() if "mixed releases" in line]
-            assert [note[note.index("Members"):] for note in notes] == expected, member.name
+            assert [note[note.index("Members"):] for note in notes] == expected
+            return True
+
+        for member in self.programs:
+            until(lambda: self.is_settled_at(member) and has_note(member),
+                  f"{member.name} knows each member's version and revision", 60, 0.1)
         assert not self.drift
 
 
