@@ -710,52 +710,39 @@ static enum stage_verdict judge_changed_probes(const struct judged_group *group,
 								   : STAGE_UNDECIDED;
 }
 
-static size_t count_problems(const struct health_sample *sample, const char *kind)
+static bool sample_has_problem(const struct health_sample *sample, const char *kind,
+			       const json_t *text)
 {
-	size_t n = 0;
-
-	JSON_EACH (text, sample ? json_object_get(sample->problems, kind) : NULL)
-		n += json_is_string(text);
-	return n;
-}
-
-static size_t count_added_problems(const struct stage_member *member, const char *kind)
-{
-	size_t n = count_problems(member->during, kind);
-
-	return n - MIN(n, count_problems(member->before, kind));
-}
-
-/* Only for the reason: a text that `old` lacks. */
-static const char *added_problem_text(const json_t *texts, const json_t *old)
-{
-	JSON_EACH (text, texts) {
-		bool is_new = json_is_string(text);
-
-		JSON_EACH (other, old)
-			is_new &= !json_equal(other, text);
-		if (is_new)
-			return json_string_value(text);
+	JSON_EACH (other, json_object_get(sample->problems, kind)) {
+		if (json_equal(other, text))
+			return true;
 	}
-	return "see meridianctl status";
+	return false;
 }
 
-/* A kind must have gained more problems than on any unchanged member. */
+/* The text of an old problem may change, so its kind must also have become more frequent. */
 static bool has_new_problem(const struct judged_group *group)
 {
+	const struct health_sample *before = group->members->before;
 	const char *kind;
 	json_t *texts;
 
 	json_object_foreach (group->members->during->problems, kind, texts) {
-		const json_t *old = json_object_get(group->members->before->problems, kind);
-		size_t n_shared = 0;
+		const json_t *old = json_object_get(before->problems, kind);
 
-		for (size_t i = 0; i < group->evidence->n_unchanged; i++)
-			n_shared = MAX(n_shared,
-				       count_added_problems(&group->evidence->unchanged[i], kind));
-		if (old && count_added_problems(group->members, kind) > n_shared)
-			return group_is_worse(group, "has a new problem: %s",
-					      added_problem_text(texts, old));
+		if (!old || json_array_size(texts) <= json_array_size(old))
+			continue;
+		JSON_EACH (text, texts) {
+			bool is_new =
+				json_is_string(text) && !sample_has_problem(before, kind, text);
+
+			for (size_t i = 0; is_new && i < group->evidence->n_unchanged; i++)
+				is_new = !sample_has_problem(group->evidence->unchanged[i].during,
+							     kind, text);
+			if (is_new)
+				return group_is_worse(group, "has a new problem: %s",
+						      json_string_value(text));
+		}
 	}
 	return false;
 }

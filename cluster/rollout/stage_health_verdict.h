@@ -13,8 +13,7 @@ enum { STAGE_REASON_BYTES = 400 };
 /* Everything is borrowed. */
 struct stage_member {
 	const char *name, *region;
-	/* Without rows: unknown. Of an unchanged member, only the problems are used. */
-	const struct health_sample *before;
+	const struct health_sample *before;  /* without rows: unknown. Unused if it is unchanged */
 	const struct health_sample *during;  /* the same period for all members */
 	const struct health_sample *earlier; /* `during`, a few seconds ago; NULL: unknown */
 };

@@ -58,7 +58,7 @@ static bool take_health_sample(const struct health_history *history, struct heal
 	return !sample->is_incomplete;
 }
 
-/* NULL: out of memory. */
+/* The texts name no member, so that they can be compared. NULL: out of memory. */
 static json_t *list_judged_problems(void)
 {
 	CLEANUP(problem_list_fini) struct problem_list list;
@@ -147,14 +147,6 @@ static void mark_steered_names(struct health_history *history)
 	for (history->n_names = 0; history->n_names < n; history->n_names++)
 		(void)steered_name_at(history, history->n_names, &history->names[history->n_names]);
 	qsort(history->names, n, sizeof(*history->names), compare_marked_names);
-}
-
-void health_history_note_problems(struct health_history *history, uint64_t revision_id)
-{
-	if (history->revision_id == revision_id)
-		return;
-	json_decref(history->before.problems);
-	history->before.problems = list_judged_problems();
 }
 
 /* Without memory there is no baseline, and only the unchanged members are compared. */

@@ -16,9 +16,6 @@ void health_history_free(struct health_history *history); /* NULL is fine */
 /* Call just before the member loads a revision on trial. Freezes the baseline: the current health,
  * and the counts of up to the last 60 s. An imported baseline of that revision stays. */
 void health_history_mark(struct health_history *history, uint64_t revision_id);
-/* Call it when a revision is checked. Until the mark, the member is an unchanged one, whose new
- * problems are counted from here. */
-void health_history_note_problems(struct health_history *history, uint64_t revision_id);
 /* The baseline of that revision, as a JSON string. NULL: there is none. */
 json_t *health_history_export(const struct health_history *history, uint64_t revision_id);
 void health_history_import(struct health_history *history, uint64_t revision_id, struct span text);

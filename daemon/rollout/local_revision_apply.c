@@ -204,7 +204,6 @@ static void on_revision_checked(const struct reload_outcome *outcome, void *arg)
 		end_local_work(rollout);
 		return;
 	}
-	health_history_note_problems(rollout->history, local->attempt);
 	set_local_report(local, outcome);
 	const char *unmet = prediction_unmet(outcome->prediction, outcome->restart_needed);
 	if (outcome->r != 0) {

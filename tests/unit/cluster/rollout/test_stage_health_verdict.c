@@ -16,7 +16,7 @@
 #define COUNTS(total, ...) ((struct health_counts){ total, { __VA_ARGS__ } })
 #define NO_TRAFFIC         COUNTS(0, 0)
 
-static struct health_sample before, during, earlier, peer_before, peer, gtm_before, gtm;
+static struct health_sample before, during, earlier, peer, gtm_before, gtm;
 static struct stage_evidence evidence;
 static char reason[STAGE_REASON_BYTES];
 
@@ -26,13 +26,12 @@ static int reset(void **state)
 						       { "eu-2", "eu", &before, &during, &earlier },
 						       { "eu-3", "eu", &before, &during,
 							 &earlier } };
-	static const struct stage_member unchanged = { "us-1", "us", &peer_before, &peer, NULL };
+	static const struct stage_member unchanged = { "us-1", "us", NULL, &peer, NULL };
 	static const struct stage_member witness = { "gtm-1", "control", &gtm_before, &gtm, NULL };
 
 	(void)state;
 	health_sample_fini(&before);
 	health_sample_fini(&during);
-	health_sample_fini(&peer_before);
 	health_sample_fini(&peer);
 	health_sample_fini(&earlier);
 	health_sample_fini(&gtm_before);
@@ -304,11 +303,6 @@ static void only_new_and_own_problems_count(void **state)
 	assert_string_equal(reason, "eu-1 has a new problem: B");
 	set_problems(&peer, "{\"cache\": [\"B\"]}");
 	assert_int_equal(judge(), STAGE_NOT_WORSE);
-	set_problems(&peer, "{\"cache\": [\"B, as another release words it\"]}");
-	assert_int_equal(judge(), STAGE_NOT_WORSE);
-	set_problems(&peer_before, "{\"cache\": [\"C\"]}");
-	set_problems(&peer, "{\"cache\": [\"C\"], \"disk\": [\"D\"]}");
-	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING); /* an old problem excuses nothing */
 	set_problems(&during, "{\"cache\": [\"A, with another cause\"]}");
 	assert_int_equal(judge(), STAGE_NOT_WORSE);
 }
