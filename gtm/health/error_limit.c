@@ -124,7 +124,7 @@ static void cut_share(struct error_limit *limit, const struct error_limit_input 
 		limit->evidence = error_limit_evidence(evidence, &input->verdict);
 		ratio = fmax(ratio, input->verdict.ratio);
 	}
-	unsigned share = input->is_all_forwarded ? 0 : share_to_keep(limit, load_rps, ratio);
+	unsigned share = share_to_keep(limit, load_rps, ratio);
 
 	limit->served_rps = load_rps * (1 - ratio);
 	limit->wait_ms = wait_after_return(limit, input);
@@ -340,21 +340,8 @@ static void judge_limited_target(struct error_limit *limit, const struct error_l
 		limit_end(limit);
 }
 
-/* No failure can show here, so the wait for a return begins only when the forwarding ends. */
-static void follow_forwarding(struct error_limit *limit, const struct error_limit_input *input)
-{
-	if (mono_before(input->now, limit->futile.retry_at))
-		return;
-	if (failback_share(&limit->failback))
-		cut_share(limit, input);
-	else
-		failback_fail(&limit->failback, 0, 0, input->now);
-}
-
 void error_limit_update(struct error_limit *limit, const struct error_limit_input *input)
 {
-	if (input->is_all_forwarded)
-		follow_forwarding(limit, input);
 	if (limit->usual_rps <= 0 && failback_share(&limit->failback)) /* adopted */
 		limit->usual_rps = input->evidence->window.load_rps * ALL_PERMILLE /
 				   failback_share(&limit->failback);

@@ -70,7 +70,6 @@ struct error_limit_input {
 	bool peers_fail;
 	bool is_needed; /* clients that were moved overload a region, so the first return is fast */
 	bool may_cut;
-	bool is_all_forwarded; /* on the orders of another GTM, which has moved all its clients */
 	uint32_t ttl_s;
 	mono_t now;
 	int64_t elapsed_ms;

@@ -28,6 +28,56 @@ struct errors_step {
 	int64_t elapsed_ms;
 };
 
+/* ---- following the leader ---- */
+
+static bool region_can_rescue(const struct edge_set *edges)
+{
+	for (size_t i = 0; i < edges->n; i++) {
+		if (edges->edges[i]->rescue_addr.len)
+			return true;
+	}
+	return false;
+}
+
+static uint16_t recent_leader_shed(const struct planner_site *site, mono_t now)
+{
+	return mono_diff_ms(now, site->leader_at) < ERROR_WINDOW_S * MS_PER_S ? site->leader_shed
+									      : 0;
+}
+
+void planner_follow_leader(struct planner *planner, struct planner_site *site,
+			   uint32_t shed_permille, mono_t now)
+{
+	if (shed_permille > ALL_PERMILLE)
+		return;
+	planner->activates_all |= shed_permille > recent_leader_shed(site, now);
+	site->leader_shed = (uint16_t)shed_permille;
+	site->leader_at = now;
+}
+
+/* Edges forward the share that the leader has moved, so its failures cannot show here. This GTM
+ * keeps no state about such a move, and does not gossip it, so it ends with the leader's. */
+static uint16_t shed_to_follow(const struct errors_step *step,
+			       const struct planner_service *service, size_t region)
+{
+	uint16_t shed = recent_leader_shed(service->sites[region], step->now);
+
+	if (!shed || service->conf->is_active_passive)
+		return 0;
+	return region_can_rescue(step->planner->edges[region]) ? shed : 0;
+}
+
+static bool site_has_lost_clients(const struct planner_site *site)
+{
+	return site->errors.failback.shed_permille || site->followed_shed;
+}
+
+/* With all its clients. */
+static double site_usual_rps(const struct planner_site *site)
+{
+	return site->errors.phase == LIMIT_NONE ? site->evidence.usual_rps : site->errors.usual_rps;
+}
+
 /* ---- comparing regions ---- */
 
 static bool site_is_up(const struct planner_service *service, size_t region)
@@ -68,15 +118,6 @@ static struct error_limit_input site_limit_input(const struct errors_step *step,
 	};
 }
 
-static bool region_can_rescue(const struct edge_set *edges)
-{
-	for (size_t i = 0; i < edges->n; i++) {
-		if (edges->edges[i]->rescue_addr.len)
-			return true;
-	}
-	return false;
-}
-
 /* Adds the other regions to a site's evidence, and sets what the input says about them. */
 static void compare_with_peers(const struct errors_step *step, struct planner_service *service,
 			       size_t region, struct error_limit_input *input)
@@ -91,7 +132,7 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 		const struct evidence *its = &peer->evidence;
 		bool fails = its->is_confirmed &&
 			     its->window.load_rps > 0; /* idle, it may have recovered */
-		bool is_working = !fails && !peer->errors.failback.shed_permille;
+		bool is_working = !fails && !site_has_lost_clients(peer);
 
 		if (!site_is_up(service, i) || !its->window.is_measured)
 			continue;
@@ -155,9 +196,6 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 	bool is_over_capacity = !input.may_cut;
 
 	input.evidence = &site->evidence;
-	input.is_all_forwarded =
-		site->is_emptied_by_leader && region_can_rescue(step->planner->edges[region]);
-	site->is_emptied_by_leader = false;
 	input.verdict = (struct verdict){ COMPARISON_ONE_NETWORK, .peers_ratio = -1 };
 	if (evidence_is_open(&site->evidence) || error_limit_is_set(&site->errors))
 		compare_with_peers(step, service, region, &input);
@@ -252,17 +290,18 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 	struct ejection_result rest = ejection_step(&planner->ejections, &edges);
 
 	apply_ejections(planner, service, region, &rest);
+	site->followed_shed = is_exempt ? 0 : shed_to_follow(step, service, region);
 	if (is_exempt) {
 		site->evidence = (struct evidence){ .usual_rps = site->evidence.usual_rps,
 						    .usual_ms = site->evidence.usual_ms };
 		site->errors = (struct error_limit){ 0 };
-		site->is_emptied_by_leader = false;
 		return false;
 	}
 	rest.window.is_measured = report.n_rows || (reports->is_present && !reports->is_truncated);
 	if (!rest.window.is_measured)
 		rest.window.counts = (struct error_counts){ 0 };
-	evidence_add(&site->evidence, &rest.window, error_limit_is_set(&site->errors),
+	evidence_add(&site->evidence, &rest.window,
+		     error_limit_is_set(&site->errors) || site->followed_shed,
 		     &(struct evidence_step){ edges.input.conf, step->elapsed_ms });
 	return rest.is_pending;
 }
@@ -341,7 +380,9 @@ static unsigned shed_that_fits(const struct planner_service *service, size_t reg
 
 static unsigned wanted_shed(const struct planner_site *site)
 {
-	return site->override.is_forced_up ? 0 : error_limit_shed(&site->errors);
+	if (site->override.is_forced_up)
+		return 0;
+	return MAX(error_limit_shed(&site->errors), (unsigned)site->followed_shed);
 }
 
 /* The factor by which the regions' cuts fit the cap. Capacity is in requests a second if all
@@ -377,7 +418,7 @@ static double fit_to_cap(const struct planner *planner, const struct planner_ser
 static uint8_t forward_of(const struct planner_site *site)
 {
 	double share = 1 - site->error_status.shed_permille / (double)ALL_PERMILLE;
-	double meant_rps = share * site->errors.usual_rps;
+	double meant_rps = share * site_usual_rps(site);
 
 	double load_rps = site->evidence.window.load_rps;
 	double forward = load_rps * HEADROOM_PCT / 100 > meant_rps ? 1 - meant_rps / load_rps : 0;
@@ -473,7 +514,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		bool is_capped = factor < 1 && wanted_shed(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
 		unsigned fits = shed && 100 * failure_share(site->evidence.all) <= MOST_PCT
-					? shed_that_fits(service, i, site->errors.usual_rps)
+					? shed_that_fits(service, i, site_usual_rps(site))
 					: shed;
 
 		site->error_status.peers_are_full = fits < shed;
@@ -481,7 +522,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		shed = MIN(shed, fits);
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
-		if (site->errors.failback.shed_permille) /* also while the GTM is cut off */
+		if (site_has_lost_clients(site)) /* also while the GTM is cut off */
 			site->error_status.state = state_of_cut(site, shed);
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;

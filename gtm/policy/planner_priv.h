@@ -24,10 +24,13 @@ struct planner_site { /* one service in one region */
 	struct evidence evidence;
 	struct error_limit errors;
 	struct error_status error_status;
-	bool is_emptied_by_leader; /* in this step, for failed requests */
-	uint8_t forward;           /* as in struct rescue_row */
-	bool is_last_resort;       /* it is down, but stays in DNS for the clients of a geofence */
-	bool keeps_excess; /* likewise, for the clients that the other regions cannot serve */
+	/* The clients that the leader moves for failed requests, and when it last said so. */
+	uint16_t leader_shed;
+	mono_t leader_at;
+	uint16_t followed_shed; /* `leader_shed`, if it applies in this step */
+	uint8_t forward;        /* as in struct rescue_row */
+	bool is_last_resort;    /* it is down, but stays in DNS for the clients of a geofence */
+	bool keeps_excess;      /* likewise, for the clients that the other regions cannot serve */
 };
 
 /* True if only `min_share` keeps its endpoints or static addresses out of DNS. */
@@ -182,6 +185,9 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 void planner_adopt_errors(struct planner *planner, struct error_limit *limit,
 			  uint32_t shed_permille, mono_t now);
 void planner_adopt_ejection(struct planner *planner, size_t service, uint64_t edge, mono_t now);
+/* Takes note of the leader's share. */
+void planner_follow_leader(struct planner *planner, struct planner_site *site,
+			   uint32_t shed_permille, mono_t now);
 
 /* Returns true if the admitted shares of any service have changed. */
 bool record_admission(struct planner *planner, mono_t now);

@@ -157,16 +157,6 @@ static void merge_agreed_demand(struct spillover *spill, const Meridian__Service
 	}
 }
 
-static void merge_error_limit(struct planner *planner, struct planner_site *site,
-			      uint32_t shed_permille, bool is_from_leader, mono_t now)
-{
-	planner_adopt_errors(planner, &site->errors, shed_permille, now);
-	if (!is_from_leader || shed_permille != ALL_PERMILLE)
-		return;
-	site->is_emptied_by_leader = true;
-	planner->activates_all |= !error_limit_is_set(&site->errors);
-}
-
 /* `regions` maps the record's region indexes to the local ones. */
 static void merge_admission_row(struct planner *planner, const Meridian__ServiceGates *row,
 				const uint8_t *regions, bool is_from_leader, mono_t now)
@@ -180,9 +170,13 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 	    planner->conf->services[index].has_only_endpoints)
 		return;
 	for (size_t i = 0; i < MIN(row->n_shed_for_errors, row->n_closed); i++) {
-		if (regions[i] != NO_REGION)
-			merge_error_limit(planner, planner->services[index].sites[regions[i]],
-					  row->shed_for_errors[i], is_from_leader, now);
+		if (regions[i] == NO_REGION)
+			continue;
+		struct planner_site *site = planner->services[index].sites[regions[i]];
+
+		planner_adopt_errors(planner, &site->errors, row->shed_for_errors[i], now);
+		if (is_from_leader)
+			planner_follow_leader(planner, site, row->shed_for_errors[i], now);
 	}
 	for (size_t i = 0; i < row->n_ejected_edges; i++)
 		planner_adopt_ejection(planner, index, row->ejected_edges[i], now);
