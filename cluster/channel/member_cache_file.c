@@ -12,6 +12,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -124,6 +125,31 @@ static void member_cache_save(struct agent *agent)
 		state_file_submit(&save->write);
 }
 
+static void member_cache_touch(struct state_write *write)
+{
+	(void)utimensat(AT_FDCWD, write->path, NULL, 0);
+}
+
+static void member_cache_touch_free(struct state_write *write)
+{
+	free(write);
+}
+
+/* Tells the new process of a binary upgrade that no better file will come. */
+static void member_cache_confirm(struct agent *agent)
+{
+	struct state_write *write = calloc(1, sizeof(*write));
+
+	if (!write)
+		return;
+	write->run = member_cache_touch;
+	write->free = member_cache_touch_free;
+	if (small_file_path(agent->conf->identity, "remembered", write->path) < 0)
+		free(write);
+	else
+		state_file_submit(write);
+}
+
 static bool view_has_live_edge(const struct view *view)
 {
 	for (size_t i = 0; view && i < view->n_members; i++) {
@@ -176,11 +202,16 @@ static bool view_is_confirmed(const struct agent *agent)
 	return !agent->view->is_joining && !agent->view->is_incomplete;
 }
 
+static bool hears_edges(const struct agent *agent)
+{
+	return !groups_alone(agent->groups) && view_has_live_edge(agent->view) &&
+	       !agent->view->is_isolated;
+}
+
 /* A member that is isolated, or has received nothing yet, knows less than the file. */
 static bool view_supersedes_cache(const struct agent *agent)
 {
-	return !groups_alone(agent->groups) && view_has_live_edge(agent->view) &&
-	       !agent->view->is_isolated && view_is_confirmed(agent);
+	return hears_edges(agent) && view_is_confirmed(agent);
 }
 
 static int64_t min_save_interval_ms(size_t n_members)
@@ -338,7 +369,10 @@ static void save_for_next_process(struct agent *agent)
 static void on_save_request(struct agent *agent, const void *args, struct span bytes)
 {
 	(void)bytes;
-	save_for_next_process(agent);
+	if (hears_edges(agent))
+		save_for_next_process(agent);
+	else
+		member_cache_confirm(agent);
 	close(*(const int *)args);
 }
 
@@ -513,14 +547,17 @@ uint64_t member_cache_stamp(const struct cluster_conf *conf)
 	return hash_file_stamp(path, 0);
 }
 
-/* Release 0.4.0 does not save for an upgrade. Like this one, it saves a change at the first tick
- * after the least interval, so a file that is unchanged by then is current. */
+/* The old process puts off a save while gossip is incomplete, and release 0.4.0 does not save for
+ * an upgrade at all. But each saves a change within this wait, so an unchanged file is then
+ * current. */
 void member_cache_await_save(const struct cluster_conf *conf, uint64_t stamp)
 {
 	if (member_cache_stamp(conf) != stamp)
 		return;
 	struct view *saved = member_cache_read_view(conf);
-	int64_t ms = min_save_interval_ms(saved ? saved->n_members : 0) + MS_PER_S + SUBMIT_WAIT_MS;
+	int64_t put_off_ms = saved ? MAX(CONFIRM_MS, REPORT_WAIT_MS) : 0;
+	int64_t ms = MAX(put_off_ms, min_save_interval_ms(saved ? saved->n_members : 0)) +
+		     MS_PER_S + SUBMIT_WAIT_MS;
 	mono_t until = mono_add_ms(mono_read(), MIN(ms, (int64_t)SAVE_MS));
 
 	view_unref(saved);

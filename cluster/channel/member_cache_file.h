@@ -8,7 +8,7 @@
 
 /* Submits the current members to the state writer, for the new process of a binary upgrade. */
 void member_cache_submit(struct cluster *cluster);
-/* For that process: waits a few seconds at most for the file to differ from `stamp`, which it has
+/* For that process: waits, usually 12 s at most, for the file to differ from `stamp`, which it has
  * taken before it asked for the sockets. */
 uint64_t member_cache_stamp(const struct cluster_conf *conf);
 void member_cache_await_save(const struct cluster_conf *conf, uint64_t stamp);
