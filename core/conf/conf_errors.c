@@ -167,7 +167,13 @@ static void print_labelled_list(const struct conf_errors *errors, const char *la
 		const struct conf_error *error = &errors->at[i];
 
 		buf_printf(out, "%s\t%s\t", error->label ?: label, error->effect ?: "");
+		size_t start = out->len;
+
 		print_conf_error(error, "", out);
+		for (size_t k = start; k + 1 < out->len; k++) { /* a value may have line breaks */
+			if (iscntrl(out->at[k]))
+				out->at[k] = '?';
+		}
 	}
 }
 

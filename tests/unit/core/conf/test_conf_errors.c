@@ -95,6 +95,20 @@ static void errors_are_printed_with_a_count(void **state)
 	conf_free(conf);
 }
 
+static void a_labelled_finding_is_one_line_of_three_fields(void **state)
+{
+	struct buf out;
+
+	(void)state;
+	read_text("name: a\n");
+	buf_init(&out, 1 << 16);
+	conf_warn_host(conf, &root->name, "no\tsuch\ndirectory");
+	conf_print_labelled(conf, &out);
+	assert_string_equal(buf_text(&out), "host-warning\t\tx.yaml:1:7: no?such?directory\n");
+	buf_fini(&out);
+	conf_free(conf);
+}
+
 static void hundred_errors_are_kept_and_the_rest_is_said(void **state)
 {
 	struct buf out;
@@ -184,6 +198,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(later_checks_point_at_bound_values),
 		cmocka_unit_test(errors_are_printed_with_a_count),
+		cmocka_unit_test(a_labelled_finding_is_one_line_of_three_fields),
 		cmocka_unit_test(hundred_errors_are_kept_and_the_rest_is_said),
 		cmocka_unit_test(nearest_word_is_found_or_none),
 		cmocka_unit_test(quotes_are_short_and_harmless),
