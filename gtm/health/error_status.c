@@ -43,7 +43,9 @@ static void format_error_evidence(const struct error_evidence *evidence, const c
 	char rates[64] = "", refused[40] = "";
 
 	if (!evidence->requests) {
-		snprintf(text, max, "requests failed or were slow before this GTM started");
+		snprintf(text, max,
+			 "requests failed or were slow, as seen by another GTM or before this GTM "
+			 "started");
 		return;
 	}
 	if (evidence->n_refused)

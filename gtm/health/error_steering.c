@@ -62,6 +62,8 @@ static uint16_t shed_to_follow(const struct errors_step *step,
 {
 	uint16_t shed = recent_leader_shed(service->sites[region], step->now);
 
+	if (step->planner->partition.is_cut_off)
+		return service->sites[region]->followed_shed;
 	if (!shed || service->conf->is_active_passive)
 		return 0;
 	return region_can_rescue(step->planner->edges[region]) ? shed : 0;
@@ -314,6 +316,8 @@ static bool peers_shed_clients(const struct planner_service *service, size_t reg
 		if (service->spill.sites[i]->ceiling_permille < ALL_PERMILLE ||
 		    error_limit_is_set(&service->sites[i]->errors))
 			return true;
+		if (service->sites[i]->followed_shed)
+			return true;
 	}
 	return false;
 }
@@ -364,6 +368,8 @@ static unsigned shed_that_fits(const struct planner_service *service, size_t reg
 
 		if (!site_is_up(service, i) || !failback_share(&peer->errors.failback) ||
 		    !finding_works(peer->finding))
+			continue;
+		if (peer->followed_shed == ALL_PERMILLE)
 			continue;
 		if (peer->evidence.full_rps <= 0)
 			return ALL_PERMILLE;

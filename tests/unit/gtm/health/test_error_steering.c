@@ -468,6 +468,63 @@ static void a_gtm_that_restarts_cut_off_explains_its_saved_limit(void **state)
 	assert_int_equal(status(w, DUBLIN)->state, ERRORS_LIMITED);
 }
 
+/* The second GTM gets no report of a failure. */
+static struct bridge *follower_of(const struct world *w, bool has_rescue)
+{
+	struct bridge *follower = bridge_new("", "ttl: 5s");
+
+	follower->has_rescue = has_rescue;
+	bridge_pass(follower, 60);
+	follower->peer = w->bridge;
+	return follower;
+}
+
+static void a_gtm_follows_the_move_of_the_one_that_edges_obey(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+	BRIDGE follower = follower_of(w, true);
+	BRIDGE without_rescue = follower_of(w, false);
+	unsigned most = 0;
+
+	for (int s = 0; s < 150; s++) {
+		w->fails[DUBLIN] = s < 15;
+		pass(w, 1);
+		bridge_pass(follower, 1);
+		bridge_pass(without_rescue, 1);
+		unsigned shed = status(w, DUBLIN)->shed_permille;
+
+		most = MAX(most, shed);
+		if (shed)
+			assert_int_equal(bridge_standing(follower, DUBLIN)->errors.shed_permille,
+					 shed);
+		assert_int_equal(bridge_share_pct(without_rescue, WEB, DUBLIN), 100);
+	}
+	assert_int_equal(most, ALL_PERMILLE);
+	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 100);
+}
+
+static void a_followed_move_outlasts_a_reload_and_a_partition(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+	BRIDGE follower = follower_of(w, true);
+
+	w->fails[DUBLIN] = 1;
+	pass(w, 8);
+	bridge_pass(follower, 1);
+	bridge_reload(follower, "", "ttl: 5s");
+	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 0);
+	follower->is_deaf = true;
+	bridge_pass(follower, 60);
+	assert_true(planner_decision(follower->pilot)->is_cut_off);
+	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 0);
+	follower->is_deaf = false;
+	follower->peer = NULL;
+	bridge_pass(follower, 5);
+	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -498,6 +555,8 @@ int main(void)
 		cmocka_unit_test(a_trial_keeps_its_evidence_while_no_request_arrives),
 		cmocka_unit_test(a_better_region_is_not_called_unknown),
 		cmocka_unit_test(a_gtm_that_restarts_cut_off_explains_its_saved_limit),
+		cmocka_unit_test(a_gtm_follows_the_move_of_the_one_that_edges_obey),
+		cmocka_unit_test(a_followed_move_outlasts_a_reload_and_a_partition),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

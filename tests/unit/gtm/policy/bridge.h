@@ -35,7 +35,7 @@ struct bridge {
 		bool reaches_api;             /* everywhere, if it looks */
 		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
 	} edges[MAX_EDGES];
-	bool has_second;
+	bool has_second, has_rescue;
 	size_t n_further; /* edges in Dublin, after the second */
 	size_t n_more;    /* idle services that edges have besides: "x000" … */
 	bool is_deaf;
