@@ -12,12 +12,12 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "cluster/agent/channel.h"
 #include "cluster/codec/fact_codec.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
@@ -127,7 +127,7 @@ static void member_cache_save(struct agent *agent)
 
 static void member_cache_touch(struct state_write *write)
 {
-	(void)utimensat(AT_FDCWD, write->path, NULL, 0);
+	(void)disk_touch(write->path);
 }
 
 static void member_cache_touch_free(struct state_write *write)
@@ -144,7 +144,9 @@ static void member_cache_confirm(struct agent *agent)
 		return;
 	write->run = member_cache_touch;
 	write->free = member_cache_touch_free;
-	if (small_file_path(agent->conf->identity, "remembered", write->path) < 0)
+	/* It must not replace a queued save. */
+	if (small_file_path(agent->conf->identity, "remembered", write->path) < 0 ||
+	    state_file_status(write->path) == STATE_FILE_PENDING)
 		free(write);
 	else
 		state_file_submit(write);

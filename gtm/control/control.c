@@ -100,6 +100,10 @@ static int gtm_listen(void *arg, size_t n_workers)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	CLEANUP(free_drop) struct dns_socket *sockets = NULL;
+
+	/* Before any socket is added, whose queries the old process could not answer. */
+	if (control->daemon.predecessor && control->daemon.conf.cluster)
+		member_cache_await_save(control->daemon.conf.cluster, control->members_stamp);
 	int r = open_steering_and_zones(control);
 
 	if (r < 0)
@@ -156,13 +160,15 @@ static int gtm_add_routes(void *arg)
 	return err_pass(readiness_open(&readiness, &control->readiness));
 }
 
-static int resolve_unsaved_targets(struct gtm_control *control)
+/* In a binary upgrade, resolves the targets that were not saved. */
+static int gtm_prepare(void *arg)
 {
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	CLEANUP(target_prefetch_fini)
 	struct target_prefetch prefetch = { .known = target_set_ref(
 						    gtm_targets_served(control->targets)) };
 
-	if (!prefetch.known)
+	if (!control->daemon.predecessor || !prefetch.known)
 		return 0;
 	int r = target_prefetch_run(&prefetch, control->config, control->config->zones, NULL);
 	if (r < 0)
@@ -170,18 +176,6 @@ static int resolve_unsaved_targets(struct gtm_control *control)
 	target_cache_merge(gtm_targets_cache(control->targets), prefetch.cache);
 	steer_new_targets(true, control);
 	return 0;
-}
-
-/* In a binary upgrade, the old process answers until this one knows as much. */
-static int gtm_prepare(void *arg)
-{
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-
-	if (!control->daemon.predecessor)
-		return 0;
-	if (control->daemon.conf.cluster)
-		member_cache_await_save(control->daemon.conf.cluster, control->members_stamp);
-	return err_pass(resolve_unsaved_targets(control));
 }
 
 /* The GTMs share their DNS cookie secrets, so each accepts the cookies of the others. */
