@@ -453,6 +453,14 @@ static bool is_write_running(const char *path)
 	return write && strcmp(write->path, path) == 0;
 }
 
+static bool is_write_pending(const char *path)
+{
+	struct state_write *write;
+
+	TABLE_FIND(writer.queue, span_str(path), write);
+	return write || is_write_running(path);
+}
+
 static void *state_writer_thread(void *arg)
 {
 	struct state_write **running = arg;
@@ -521,6 +529,15 @@ static int wait_for_writer(const struct disk_op *op)
 	return 0;
 }
 
+static int wait_for_file(const struct disk_op *op)
+{
+	pthread_mutex_lock(&writer.lock);
+	while (is_write_pending(op->path))
+		pthread_cond_wait(&writer.changed, &writer.lock);
+	pthread_mutex_unlock(&writer.lock);
+	return 0;
+}
+
 void state_file_submit(struct state_write *write)
 {
 	struct state_write *older = NULL;
@@ -548,8 +565,11 @@ void state_file_run(struct state_write *write)
 	if (older)
 		older->free(older);
 	if (is_running) { /* the earlier write must not overtake this one */
+		char path[sizeof(write->path)];
+
+		memcpy(path, write->path, sizeof(path));
 		state_file_submit(write);
-		state_files_flush();
+		(void)disk_call((struct disk_op){ wait_for_file, .path = path });
 		return;
 	}
 	write->run(write);
@@ -564,11 +584,9 @@ void state_files_flush(void)
 int state_file_status(const char *path)
 {
 	const struct pending_save *file;
-	struct state_write *write;
 
 	pthread_mutex_lock(&writer.lock);
-	TABLE_FIND(writer.queue, span_str(path), write);
-	bool is_writing = write || is_write_running(path);
+	bool is_writing = is_write_pending(path);
 	pthread_mutex_unlock(&writer.lock);
 	if (is_writing)
 		return STATE_FILE_PENDING;
