@@ -15,6 +15,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "core/state/state_file.h"
 #include "daemon/problems/expiry.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/xfr/xfr_load.h"
@@ -512,6 +513,8 @@ static void end_transfer(struct primary *primary, struct xfr_load *load)
 	struct secondary_zone *zone = primary->zone;
 	struct span why = buf_span(&load->errors);
 
+	if (load->r < 0 && state_dir_phase() == STATE_DIR_RELEASED)
+		return; /* the new process refreshes the zone */
 	if (load->r < 0) {
 		if (load->outcome == XFR_IN_DIFF)
 			fall_back_to_axfr(primary, why.len ? why : span_str(err_text(load->r)));
