@@ -128,7 +128,9 @@ int privileges_make_private_dir(const char *dir, const char *user_name)
 	char parent[PATH_MAX];
 
 	snprintf(parent, sizeof(parent), "%s", dir);
+	mode_t mask = umask(0022); /* the user must be able to enter the parents */
 	int r = privileges_make_dirs(dirname(parent), 0755, NULL);
+	umask(mask);
 	if (r < 0 && r != -EACCES) /* as on NFS, where root has fewer permissions than the user */
 		return err_pass(r);
 	return err_pass(privileges_make_dirs(dir, 0700, user_name));

@@ -52,6 +52,7 @@ def test_it_is_created_by_a_start_but_not_by_a_check(daemon, folder, user):
     use(daemon, f"{folder}/new/state/")
     assert "does not exist" not in run_tool(daemon.program, "--check", daemon.path)
     assert not (folder / "new").exists()
+    daemon.prefix = ["sh", "-c", 'umask 077 && exec "$@"', "sh"]
     daemon.start()
     for path, owner, mode in (folder / "new", None, 0o755), (folder / "new/state", user, 0o700):
         assert stat.S_IMODE(path.stat().st_mode) == mode
