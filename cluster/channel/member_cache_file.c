@@ -52,6 +52,11 @@ struct member_cache_save {
 	struct buf bytes;
 };
 
+static int member_cache_path(const struct cluster_conf *conf, char *ret_path)
+{
+	return small_file_path(conf->identity, "remembered", ret_path);
+}
+
 /* ---- saving ---- */
 
 static void member_cache_add_message(struct agent *agent, const struct swim_message *message,
@@ -118,8 +123,7 @@ static void member_cache_save(struct agent *agent)
 	for (size_t i = 0; i < n; i++)
 		if (!all[i]->is_self && member_is_live(all[i]->state))
 			member_cache_add_member(agent, all[i], &save->bytes);
-	if (save->bytes.failed ||
-	    small_file_path(agent->conf->identity, "remembered", save->write.path) < 0)
+	if (save->bytes.failed || member_cache_path(agent->conf, save->write.path) < 0)
 		member_cache_save_free(&save->write);
 	else
 		state_file_submit(&save->write);
@@ -145,7 +149,7 @@ static void member_cache_confirm(struct agent *agent)
 	write->run = member_cache_touch;
 	write->free = member_cache_touch_free;
 	/* It must not replace a queued save. */
-	if (small_file_path(agent->conf->identity, "remembered", write->path) < 0 ||
+	if (member_cache_path(agent->conf, write->path) < 0 ||
 	    state_file_status(write->path) == STATE_FILE_PENDING)
 		free(write);
 	else
@@ -307,7 +311,7 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	channel->cached_env = *agent->signer;
 	channel->cached_env.verify = accept_any_signature;
 	buf_init(&file, MAX_FILE_BYTES);
-	if (small_file_path(agent->conf->identity, "remembered", path) == 0 &&
+	if (member_cache_path(agent->conf, path) == 0 &&
 	    state_file_load(&state_plain_cache, path, &file) == 0 &&
 	    agent_new_swim(agent, &channel->cached_env, &channel->cached) == 0) {
 		for (struct span rest = buf_span(&file), bytes; next_cached_message(&rest, &bytes);)
@@ -524,8 +528,7 @@ struct view *member_cache_read_view(const struct cluster_conf *conf)
 	char path[SMALL_FILE_PATH_MAX];
 
 	buf_init(&file, MAX_FILE_BYTES);
-	if (!reader || small_file_path(conf->identity, "remembered", path) < 0 ||
-	    small_file_check_regular(path) < 0 ||
+	if (!reader || member_cache_path(conf, path) < 0 || small_file_check_regular(path) < 0 ||
 	    state_file_load(&state_plain_cache, path, &file) < 0 ||
 	    !read_keyring_ca_key(conf->keyring, &reader->ca_key))
 		return NULL;
@@ -544,7 +547,7 @@ uint64_t member_cache_stamp(const struct cluster_conf *conf)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (small_file_path(conf->identity, "remembered", path) < 0)
+	if (member_cache_path(conf, path) < 0)
 		return 0;
 	return hash_file_stamp(path, 0);
 }
