@@ -87,7 +87,7 @@ bool listener_backlog_is_full(const struct listener *listener)
 	struct tcp_info info;
 	socklen_t len = sizeof(info);
 
-	if (listener->draining || !listener->is_tcp)
+	if (listener->draining || listener->quic)
 		return false;
 	if (getsockopt(listener->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
 		return false;

@@ -405,7 +405,7 @@ static int pending_conn_begin(struct listener *listener, int fd, const struct ad
 
 static int listener_watch_socket(struct listener *listener, bool accept)
 {
-	return listener->is_tcp ? err_pass(loop_io_want(&listener->io, accept, false)) : 0;
+	return listener->quic ? 0 : err_pass(loop_io_want(&listener->io, accept, false));
 }
 
 static void listener_back_off(struct listener *listener, int64_t ms)
@@ -527,7 +527,6 @@ static void listen_socket_init(struct listener *listener, int fd)
 {
 	const int on = 1;
 
-	listener->is_tcp = true;
 	loop_io_init(&listener->io, listener->maker->loop, fd, on_listener_readable, NULL,
 		     listener);
 	/* Accepted sockets inherit it, which saves a system call each. Unix sockets ignore it. */
@@ -604,7 +603,7 @@ void listener_drain(struct listener *listener)
 	if (listener->draining)
 		return;
 	/* The clients in the accept queue already consider themselves connected. */
-	if (listener->is_tcp)
+	if (!listener->quic)
 		on_listener_readable(listener);
 	listener->draining = true;
 	loop_timer_stop(&listener->backoff);

@@ -34,8 +34,7 @@ struct listener {
 	struct rtt_sampler *sampler;
 	int max_fd;
 	struct refusals *refusals;
-	bool is_tcp;
-	struct loop_io io; /* of the TCP socket */
+	struct loop_io io; /* of the TCP socket; unused with `quic` */
 };
 
 /* Adds to the number of open connections. */
