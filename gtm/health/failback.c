@@ -6,11 +6,15 @@
 
 #include <math.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/must.h"
 
 double failback_penalty(const struct failback *failback, int64_t half_life_ms, mono_t now)
 {
+	/* What has failed repeatedly waits longer before its clients return. */
+	if (!RULE(flap_penalty))
+		return 0;
 	if (half_life_ms == 0 || failback->penalty <= 0)
 		return 0;
 	return failback->penalty *

@@ -1,7 +1,20 @@
 # The health simulator: docs/internals/health-simulation.md.
+
+# The health code is compiled again, with a switch for each RULE(). These objects replace those in the libraries.
+set(ruled cluster/model/*.c daemon/probe/probe_history.c daemon/probe/vantage_points.c edge/control/withdrawal.c
+	edge/outcome/*.c edge/rescue/*.c gtm/conf/probe_target_select.c gtm/health/*.c gtm/policy/active_passive.c
+	gtm/policy/planner*.c gtm/proximity/rtt_*.c gtm/spillover/spillover.c gtm/steer/eligible_addresses.c gtm/steer/steer.c)
+list(TRANSFORM ruled PREPEND ${CMAKE_SOURCE_DIR}/)
+file(GLOB ruled CONFIGURE_DEPENDS ${ruled})
+add_library(health-rules OBJECT EXCLUDE_FROM_ALL ${ruled})
+target_link_libraries(health-rules PUBLIC gtm-lib edge-lib meridian-flags m)
+target_compile_definitions(health-rules PUBLIC MERIDIAN_RULE_SWITCHES)
+target_compile_options(health-rules PRIVATE -O2)
+set_target_properties(health-rules PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
+
 add_executable(health-sim main.c cases.c cluster.c edge_health.c faults.c generate.c oracle.c probe_health.c score.c
 	traffic.c)
-target_link_libraries(health-sim PRIVATE gtm-lib edge-lib meridian-flags m)
+target_link_libraries(health-sim PRIVATE health-rules)
 target_compile_options(health-sim PRIVATE -O2)
 set_target_properties(health-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 

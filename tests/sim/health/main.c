@@ -2,6 +2,7 @@
  *
  * health-sim: runs a range of seeds, and prints one line of JSON for each. run.py evaluates them.
  */
+#include "cluster/model/rules.h"
 #include "core/log/log.h"
 #include "tests/sim/health/world.h"
 
@@ -115,16 +116,48 @@ static void run(const struct scenario *scenario, uint64_t seed, bool traces)
 	free(w);
 }
 
+static bool switch_off(const char *name)
+{
+	extern struct rule_switch first_rule[] __asm__("__start_health_rules");
+	extern struct rule_switch end_of_rules[] __asm__("__stop_health_rules");
+	bool is_known = false;
+
+	for (struct rule_switch *rule = first_rule; rule < end_of_rules; rule++) {
+		if (strcmp(rule->name, name) != 0)
+			continue;
+		rule->is_on = false;
+		is_known = true;
+	}
+	if (!is_known)
+		fprintf(stderr,
+			"health-sim: no file that tests/sim/health/CMakeLists.txt lists has "
+			"RULE(%s)\n",
+			name);
+	return is_known;
+}
+
+static bool read_options(char **option, bool *ret_traces)
+{
+	for (; *option; option++) {
+		if (strcmp(*option, "--trace") == 0)
+			*ret_traces = true;
+		else if (strcmp(*option, "--off") != 0 || !option[1] || !switch_off(*++option))
+			return false;
+	}
+	return true;
+}
+
 int main(int argc, char **argv)
 {
-	bool traces = argc == 5 && strcmp(argv[4], "--trace") == 0;
+	bool traces = false;
 	struct scenario scenario;
 	uint64_t first, last;
 
-	if (argc != 4 + traces || !span_to_u64(span_str(argv[2]), UINT32_MAX, &first) ||
-	    !span_to_u64(span_str(argv[3]), UINT32_MAX, &last)) {
-		fprintf(stderr,
-			"usage: health-sim any|CASE[/defaults] FIRST-SEED LAST-SEED [--trace]\n");
+	if (argc < 4 || !span_to_u64(span_str(argv[2]), UINT32_MAX, &first) ||
+	    !span_to_u64(span_str(argv[3]), UINT32_MAX, &last) ||
+	    !read_options(argv + 4, &traces)) {
+		fprintf(stderr, "usage: health-sim any|CASE[/defaults] FIRST-SEED LAST-SEED "
+				"[--trace] [--off RULE]...\n");
 		return 64;
 	}
 	setvbuf(stdout, NULL, _IOLBF, 0);

@@ -7,6 +7,8 @@
     tests/sim/health/run.py --seed 7 --trace          the world, the fault and a timeline
     tests/sim/health/run.py --cases [NAME ...]        the named cases, each against its right result
     tests/sim/health/run.py --cases deploy --seed 1 --trace
+    tests/sim/health/run.py --rules [NAME ...]        what each RULE() changes; fails if one changes nothing
+    tests/sim/health/run.py --off NAME ...            any of the above without a rule
 
 Tune on seeds 1 to 9999. Seeds 10000 to 11999 are held out, and only their totals are shown.
 """
@@ -15,6 +17,7 @@ import collections
 import concurrent.futures
 import json
 import pathlib
+import re
 import statistics
 import subprocess
 import sys
@@ -64,21 +67,35 @@ CASES = {
 }
 
 
-def simulate(args: argparse.Namespace, name: str, seeds: range) -> list[Run]:
+def simulate(args: argparse.Namespace, name: str, seeds: range, off: tuple[str, ...] = ()) -> list[Run]:
     def chunk(first: int) -> list[Run]:
         command = [args.program, name, str(first), str(min(first + 5, seeds[-1]))]
+        command += [word for rule in (*args.off, *off) for word in ("--off", rule)]
         return [json.loads(line) for line in subprocess.check_output(command, text=True).splitlines()]
 
     with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
         return [run for runs in pool.map(chunk, seeds[::6]) for run in runs]
 
 
+def missed_checks(name: str, runs: list[Run]) -> collections.Counter:
+    return collections.Counter(check for check in CASES[name.split("/")[0]] for run in runs if not CHECKS[check](run))
+
+
+def case_names(args: argparse.Namespace) -> list[str]:
+    return args.cases or [name + variant for name in CASES for variant in ("", "/defaults")]
+
+
+def seed_range(args: argparse.Namespace) -> range:
+    first, _, last = args.seeds.partition("-")
+    return range(int(first), int(last or first) + 1)
+
+
 def run_cases(args: argparse.Namespace) -> bool:
     is_right = True
     print(f"{'case (medians of 12 runs)':30} last bad  failing  peak away  others  last away  wrong status")
-    for name in args.cases or [name + variant for name in CASES for variant in ("", "/defaults")]:
+    for name in case_names(args):
         runs = simulate(args, name, CASE_SEEDS)
-        missed = collections.Counter(check for check in CASES[name.split("/")[0]] for run in runs if not CHECKS[check](run))
+        missed = missed_checks(name, runs)
         m = {key: statistics.median(run[key] for run in runs) for key in runs[0] if key not in ("scope", "symptom")}
         print(f"{name:30} {m['last_bad']:6.0f} s {m['late_failed']:8.1%} {m['peak_away']:10.0%} {m['peak_others_away']:7.0%}"
               f" {m['last_away']:8.0f} s {m['status']:11.0f} s  " + ", ".join(f"NOT {c} in {n}" for c, n in missed.items()))
@@ -120,8 +137,7 @@ def load_baseline(runs: list[Run], seeds: range) -> dict[str, list[float]]:
 
 
 def run_seeds(args: argparse.Namespace) -> bool:
-    first, _, last = args.seeds.partition("-")
-    seeds = range(int(first), int(last or first) + 1)
+    seeds = seed_range(args)
     runs = simulate(args, "any", seeds)
     names_seeds = seeds[-1] < HELD_OUT[0] or seeds[0] > HELD_OUT[-1]
     if args.json and names_seeds:
@@ -150,11 +166,43 @@ def run_seeds(args: argparse.Namespace) -> bool:
     return max(ratios) <= 1 / 3 and KNOWN_WORSE.issuperset(worse)
 
 
+def rule_names() -> list[str]:
+    sources = (path for top in ("cluster", "daemon", "edge", "gtm") for path in (HERE.parents[2] / top).rglob("*.c"))
+    return sorted({name for path in sources for name in re.findall(r"\bRULE\((\w+)\)", path.read_text())})
+
+
+def run_rules(args: argparse.Namespace) -> bool:
+    def measure(*off: str) -> tuple[list[Run], dict[str, int]]:
+        return (simulate(args, "any", seed_range(args), off),
+                {name: missed_checks(name, simulate(args, name, CASE_SEEDS, off)).total() for name in case_names(args)})
+
+    def scores(run: Run) -> list[float]:
+        return [run[key] for key in (*SCORES, "worse")]
+
+    runs, missed = measure()
+    print(f"{'without the rule':28}" + "".join(f"{key:>10}" for key in (*SCORES, "worse", "changed")), " failed checks of cases")
+    print(f"{'(all rules)':28}" + "".join(f"{mean:10.2f}" for mean in means(runs)) + f"{sum(run['worse'] for run in runs):10}")
+    idle = []
+    for rule in args.rules or rule_names():
+        runs_off, missed_off = measure(rule)
+        n_changed = sum(scores(a) != scores(b) for a, b in zip(runs, runs_off))
+        cases = [f"{name} {n - missed[name]:+}" for name, n in missed_off.items() if n != missed[name]]
+        print(f"{rule:28}" + "".join(f"{b - a:+10.2f}" for a, b in zip(means(runs), means(runs_off)))
+              + f"{sum(b['worse'] - a['worse'] for a, b in zip(runs, runs_off)):+10}{n_changed:10} ", ", ".join(cases), flush=True)
+        if not n_changed and not cases:
+            idle.append(rule)
+    if idle:
+        print("rules that change nothing:", *idle)
+    return not idle
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=pathlib.Path, default=HERE.parents[2] / "build/release")
     parser.add_argument("--seeds", "--seed", default="1-400", metavar="A[-B]")
     parser.add_argument("--cases", nargs="*", metavar="NAME[/defaults]")
+    parser.add_argument("--rules", nargs="*", metavar="NAME")
+    parser.add_argument("--off", action="append", default=[], metavar="NAME")
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--baseline", action="store_true")
@@ -164,7 +212,10 @@ def main() -> int:
     args.program = args.build / "tests/health-sim"
     if args.trace:
         seed = args.seeds.partition("-")[0]
-        return subprocess.call([args.program, (args.cases or ["any"])[0], seed, seed, "--trace"], stderr=subprocess.STDOUT)
+        off = [word for rule in args.off for word in ("--off", rule)]
+        return subprocess.call([args.program, (args.cases or ["any"])[0], seed, seed, "--trace", *off], stderr=subprocess.STDOUT)
+    if args.rules is not None:
+        return 0 if run_rules(args) else 1
     return 0 if (run_seeds if args.cases is None else run_cases)(args) else 1
 
 
