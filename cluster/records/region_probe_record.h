@@ -37,7 +37,7 @@ struct probe_request {
 	uint16_t port;
 	bool tls, verify;
 	struct span ca_pem; /* empty: the system's CAs */
-	/* those that pass (core/conf/status_set.h); none: all below 500 */
+	/* those that pass (core/conf/status_set.h); none: 200 to 399 */
 	const char *const *statuses;
 	size_t n_statuses;
 	uint32_t interval_ms, timeout_ms, n_vantage_points;

@@ -151,7 +151,7 @@ int http_probe_new(const struct probe_sender *sender, const struct probe_request
 
 	probe->statuses = status_set_of(request->statuses, request->n_statuses);
 	if (request->n_statuses == 0)
-		status_set_add(&probe->statuses, (struct status_range){ 200, 499 });
+		status_set_add(&probe->statuses, (struct status_range){ 200, 399 });
 	probe->result.outcome = PROBE_INCONCLUSIVE;
 	probe->n_pending = target->n_addresses;
 	probe->fn = fn;

@@ -39,10 +39,11 @@ enum { MAX_FREE_EXCHANGES = 256 };
 
 /* ---- which stage comes next ---- */
 
-/* After a login on the connection, no header shows that a response is personal. */
+/* A probe must test the origins. After a login on the connection, no header shows that a response
+ * is personal. */
 static bool uses_cache(const struct exchange *x)
 {
-	return x->route->cache && lookup_applies(x->request) && !x->is_check &&
+	return x->route->cache && lookup_applies(x->request) && !x->is_probe &&
 	       !exchange_has_connection_auth(x);
 }
 

@@ -43,7 +43,7 @@ static const struct conf_key probe_keys[] = {
 	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "The path of the GET request, with an optional query string."),
 	CONF_MAP     (struct probe_conf, headers, n_headers, &probe_header_section, "Up to 32 request headers, such as `{Accept: application/json, Authorization: {file: probe.token}}`. Only the GTMs send a probe that has them."),
 	{ .name = "statuses", .type = CONF_TYPE_LIST, .offset = offsetof(struct probe_conf, statuses), .n_offset = offsetof(struct probe_conf, n_statuses),
-	  .item = CONF_TYPE_STRING, .max_items = PROBE_MAX_STATUSES, .help = "The response statuses that pass, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 499." },
+	  .item = CONF_TYPE_STRING, .max_items = PROBE_MAX_STATUSES, .help = "The response statuses that pass, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 399." },
 	CONF_STRING  (struct probe_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text that must occur in the first 5,120 bytes of the response body (string matching)."),
 	CONF_BOOL    (struct probe_conf, invert, "false", "Counts a failed probe as passed, and a passed one as failed."),
 	CONF_COUNT   (struct probe_conf, fall, 1, 10, "3", "The number of consecutive failures after which an address is down (failure threshold)."),
@@ -154,12 +154,6 @@ static void check_probe_headers(struct conf *conf, struct probe_conf *probe)
 		if (strcasecmp(header->name, "Host") == 0)
 			conf_error(conf, &header->name,
 				   "set the Host header with the probe's `host`");
-		if (strcasecmp(header->name, "Authorization") == 0 && !probe->n_statuses &&
-		    !probe->body)
-			conf_warn(
-				conf, &header->name,
-				"if these credentials are refused, the probe still passes, because "
-				"401 and 403 do by default: set `statuses`, such as [2xx]");
 		probe->header_lines[i] = probe_header_line(conf, header);
 		probe->headers_hash += hash_fixed(span_str(probe->header_lines[i]), 0);
 		n_bytes += strlen(probe->header_lines[i]);

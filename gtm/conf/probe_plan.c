@@ -153,6 +153,8 @@ static bool plan_services(struct probe_plan *plan)
 static struct reach_check plan_check(struct probe_plan *plan, const char *service,
 				     const struct probe_conf *probe)
 {
+	/* It is sent, so that a probe does not depend on the release of its vantage points. */
+	static const char *const default_statuses[] = { "200-399" };
 	struct probe_request *http =
 		probe->scheme == PROBE_TCP ? NULL : probe_plan_alloc(plan, 1, sizeof(*http));
 
@@ -168,8 +170,8 @@ static struct reach_check plan_check(struct probe_plan *plan, const char *servic
 			.tls = probe->scheme == PROBE_HTTPS,
 			.verify = probe->verify,
 			.ca_pem = probe->ca_pem,
-			.statuses = probe->statuses,
-			.n_statuses = probe->n_statuses,
+			.statuses = probe->n_statuses ? probe->statuses : default_statuses,
+			.n_statuses = probe->n_statuses ?: ARRAY_LEN(default_statuses),
 			.interval_ms = (uint32_t)probe->interval_ms,
 			.timeout_ms = (uint32_t)probe->timeout_ms,
 			.n_vantage_points = probe->vantage_points,

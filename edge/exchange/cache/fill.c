@@ -685,7 +685,6 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 			   arena_copy(&fill->arena, setup->route.host),
 			   arena_copy(&fill->arena, setup->route.listener) },
 		.follows_reload = setup->follows_reload,
-		.is_probe = setup->is_probe,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = &fill->request,

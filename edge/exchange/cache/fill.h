@@ -31,7 +31,7 @@ struct fill_setup {
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
 	struct fetch_route route;                /* in `config`; the spans are copied */
-	bool follows_reload, is_probe;           /* as in fetch_setup */
+	bool follows_reload;                     /* as in fetch_setup */
 	const struct cache_rules *rules;         /* in `config` */
 	struct cache_inflight *inflight;         /* the reference moves to the fill */
 	const struct cache_key *key;             /* copied */

@@ -91,12 +91,11 @@ static bool only_if_cached(const struct exchange *x)
 	       peer_serve_has(x, SHARE_ONLY_IF_CACHED);
 }
 
-/* A probe must test this edge's origins. Two edges that each take the other for the owner must not
- * wait for each other; a second choice waits for no edge. */
+/* Two edges that each take the other for the owner must not wait for each other; a second choice
+ * waits for no edge. */
 static bool may_wait_for_peer(const struct exchange *x, enum inflight_source source)
 {
-	return x->peer_serve ? source == INFLIGHT_SECOND_CHOICE && !only_if_cached(x)
-			     : !x->is_probe;
+	return !x->peer_serve || (source == INFLIGHT_SECOND_CHOICE && !only_if_cached(x));
 }
 
 /* The request is already a waiter, so a change of the source wakes it. */
@@ -283,7 +282,6 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 		.timeouts = x->route->conf->merged_timeouts,
 		.route = relay_route(x),
 		.follows_reload = !x->head_sent, /* later slices must match the first */
-		.is_probe = x->is_probe,
 		.rules = lookup->rules,
 		.inflight = inflight,
 		.key = &lookup->key,
@@ -703,7 +701,7 @@ void lookup_count(const struct exchange *x)
 {
 	const unsigned misses = 1U << LOOKUP_MISS | 1U << LOOKUP_PASS | 1U << LOOKUP_BYPASS;
 
-	if (!x->lookup || x->peer_serve || x->is_probe)
+	if (!x->lookup || x->peer_serve)
 		return;
 	enum lookup_outcome result = lookup_result(x->lookup);
 	metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_CACHE_NONE + result, 1);
