@@ -41,10 +41,6 @@ struct target_group {
 	bool is_address, has_path_trouble;
 	bool responds; /* a cleartext or TLS probe has no trouble */
 	enum address_state state;
-	/* Of a service in a region: */
-	struct site_votes site;
-	bool has_ipv4, has_ipv6,
-		has_tested; /* the last: an IPv4 address in DNS, or a passing one */
 };
 
 /* The state of a target that lasts between updates. A failed host name has one too. */
@@ -109,8 +105,7 @@ struct probes_update {
 	} path_voters[REACH_MAX_REGIONS][2];
 	unsigned n_gtms;      /* that can vote */
 	struct buf failing;   /* of struct unreachable_address */
-	struct buf sites;     /* of struct site_votes */
-	uint64_t fingerprint; /* of both */
+	uint64_t fingerprint; /* of these */
 	bool is_waiting;      /* time or load may change a result */
 	bool is_out_of_memory;
 };
@@ -243,10 +238,7 @@ static void on_probe_target(const struct reach_target *target, void *arg)
 	/* Edges and names may share an address. A gossiped probe has more vantage points. */
 	if (!chosen->is_probed || (chosen->local_key && !target->local_key && !target->edge))
 		*chosen = *target;
-	if (chosen->is_probed && chosen->edge && update->view->is_isolated) {
-		chosen->is_probed = false;
-		chosen->is_silent = chosen->check && chosen->check->is_http;
-	}
+	chosen->is_probed &= !chosen->edge || !update->view->is_isolated;
 	chosen->has_standby = has_standby;
 	chosen->region_name = update->request->regions[chosen->region].name;
 	if (target->endpoints && target->host_key)
@@ -270,8 +262,7 @@ static void count_target_votes(struct probes_update *update, struct reach_result
 		const struct reach_target *target = &at->target;
 
 		at->votes = &none;
-		if (!(target->is_probed || target->is_silent) ||
-		    (target->endpoints && target->endpoints->is_pending))
+		if (!target->is_probed || (target->endpoints && target->endpoints->is_pending))
 			continue;
 		struct address_votes *votes =
 			&target_group_get(update, target->local_key ?: target->key)->votes;
@@ -470,7 +461,7 @@ static bool fails_only_here(const struct probes_update *update, const struct pro
 static enum probe_peers_state compare_with_peers(const struct probes_update *update,
 						 const struct probed_target *at)
 {
-	bool may_be_loss = at->target.layer != LAYER_BASIC || reach_is_timeout(at->votes->outcome);
+	bool may_be_loss = at->target.layer != LAYER_BASIC || at->votes->outcome == REACH_TIMEOUT;
 
 	if (target_has_no_peers(at))
 		return PEERS_NONE;
@@ -703,8 +694,7 @@ static void evaluate_target(struct probes_update *update, struct probed_target *
 	bool was_out = probe_state_is_out(entry), is_probed = at->target.is_probed;
 	enum address_state state = at->votes->all.n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
 
-	if (is_probed)
-		remember_votes(update, at);
+	remember_votes(update, at);
 	enum probe_verdict verdict = is_probed ? judge_target(update, at) : VERDICT_UNKNOWN;
 	if (is_probed)
 		follow_verdict(update, at, verdict);
@@ -735,52 +725,6 @@ static void evaluate_target(struct probes_update *update, struct probed_target *
 		at->address->state = MAX(at->address->state, state);
 }
 
-/* ---- sites ---- */
-
-static bool site_votes_are_better(const struct probe_health *votes, const struct site_votes *best)
-{
-	if (votes->n_ok != best->n_ok)
-		return votes->n_ok > best->n_ok;
-	return votes->n_ok ? votes->n_credible < best->n_failed
-			   : votes->n_credible > best->n_failed;
-}
-
-static void add_to_site(struct probes_update *update, const struct probed_target *at)
-{
-	const struct reach_target *target = &at->target;
-	const struct probe_health *votes = &at->votes->all;
-
-	if (!target->check || !target->check->is_http || !(target->is_probed || target->is_silent))
-		return;
-	if (target->endpoints && target->endpoints->id)
-		return;
-	uint64_t key = site_votes_key(target->check->service, target->region_name);
-	struct target_group *group = target_group_get(update, key);
-	bool is_v6 = addr_ip(&target->addr).len == 16;
-
-	group->has_ipv4 |= !is_v6;
-	group->has_ipv6 |= is_v6;
-	group->has_tested |= !probe_state_is_out(at->entry) && (!is_v6 || votes->n_ok);
-	if (site_votes_are_better(votes, &group->site)) {
-		group->site.n_ok = votes->n_ok;
-		group->site.n_failed = votes->n_credible;
-	}
-	group->site.key = key;
-	group->site.has_votes |= votes->n_ok || votes->n_failed;
-	group->site.has_only_untested = group->has_ipv4 && group->has_ipv6 && !group->has_tested;
-}
-
-static void list_site(struct probes_update *update, const struct site_votes *site)
-{
-	const uint64_t numbers[] = { site->n_ok, site->n_failed, site->has_votes,
-				     site->has_only_untested };
-
-	if (!site->has_votes && !site->has_only_untested)
-		return;
-	buf_add(&update->sites, span_of(site, sizeof(*site)));
-	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)), site->key);
-}
-
 /* ---- an update ---- */
 
 static int summarize_addresses(struct probes_update *update)
@@ -792,27 +736,20 @@ static int summarize_addresses(struct probes_update *update)
 	struct target_group *group, *next;
 
 	memset(summary->n_addresses, 0, sizeof(summary->n_addresses));
-	TABLE_FOREACH (update->groups, group, next) {
+	TABLE_FOREACH (update->groups, group, next)
 		summary->n_addresses[group->state] += group->is_address;
-		list_site(update, &group->site);
-	}
-	size_t n_sites = update->sites.len / sizeof(struct site_votes);
 	summary->update_at =
 		update->is_waiting ? mono_add_ms(update->now, REACH_INTERVAL_MS) : MONO_NEVER;
 	const struct reach_request *request = update->request;
 	for (size_t i = 0; n > 0 && i < request->n_checks + request->n_local_checks; i++)
 		update->fingerprint += hash_fixed(span_str(reach_check_at(request, i)->service), 0);
-	if (update->failing.failed || update->sites.failed || update->is_out_of_memory)
+	if (update->failing.failed)
 		return err_new(-ENOMEM);
 	if (update->fingerprint == probes->fingerprint)
 		return 0;
-	int r = n + n_sites ? unreachable_new((void *)update->failing.at, n, request, &failed) : 0;
-	if (failed)
-		r = unreachable_set_sites(failed, (void *)update->sites.at, n_sites);
-	if (r < 0) {
-		unreachable_unref(failed);
+	int r = n ? unreachable_new((void *)update->failing.at, n, request, &failed) : 0;
+	if (r < 0)
 		return err_pass(r);
-	}
 	unreachable_unref(summary->unreachable);
 	summary->unreachable = failed;
 	probes->fingerprint = update->fingerprint;
@@ -842,7 +779,6 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 
 	arena_init(&update.arena, SCRATCH_BYTES);
 	buf_init(&update.failing, SCRATCH_BYTES);
-	buf_init(&update.sites, SCRATCH_BYTES);
 	if (!reach_targets_each(request, view, 0, on_probe_target, &update) && !probes->is_capped) {
 		probes->is_capped = true;
 		LOG_WARN("probe.too_many", kv_uint("limit", REACH_MAX_CHECK_TARGETS),
@@ -857,17 +793,14 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 	}
 	int r = update.is_out_of_memory ? err_new(-ENOMEM) : 0;
 	if (r == 0) {
-		for (struct probed_target *at = update.candidates; at; at = at->next) {
+		for (struct probed_target *at = update.candidates; at; at = at->next)
 			evaluate_target(&update, at);
-			add_to_site(&update, at);
-		}
 		remember_host_failures(&update);
 		r = summarize_addresses(&update);
 	}
 	expire_targets(&update);
 	TABLE_CLEAR(update.groups);
 	buf_fini(&update.failing);
-	buf_fini(&update.sites);
 	arena_fini(&update.arena);
 	return err_pass(r);
 }

@@ -38,18 +38,6 @@ static inline bool unreachable_is_everywhere(const struct unreachable_address *a
 	       address->is_last;
 }
 
-/* The HTTP probe of one service in one region. */
-struct site_votes {
-	uint64_t key; /* site_votes_key() */
-	/* At its best address. Failures count only from vantage points whose probes pass elsewhere.
-	 */
-	uint16_t n_ok, n_failed;
-	bool has_votes;
-	/* All its IPv4 addresses are left out, and none of its IPv6 addresses is known to pass. */
-	bool has_only_untested;
-};
-uint64_t site_votes_key(const char *service, const char *region);
-
 struct unreachable {
 	struct snapshot snapshot;
 	struct arena arena;
@@ -58,16 +46,12 @@ struct unreachable {
 	size_t n, n_left_out;
 	const char **probed_services; /* sorted: those with an explicit probe */
 	size_t n_probed_services;
-	uint64_t *left_out;       /* sorted hashes of an IP address and the probe that it fails */
-	struct site_votes *sites; /* sorted */
-	size_t n_sites;
+	uint64_t *left_out; /* sorted hashes of an IP address and the probe that it fails */
 };
 
 /* Copies its arguments. Errors: -ENOMEM. */
 int unreachable_new(const struct unreachable_address *all, size_t n,
 		    const struct reach_request *request, struct unreachable **ret_set);
-/* Copies them, before the set is shared. Errors: -ENOMEM. */
-int unreachable_set_sites(struct unreachable *set, const struct site_votes *sites, size_t n);
 struct unreachable *unreachable_ref(struct unreachable *set);
 void unreachable_unref(struct unreachable *set);
 
@@ -82,9 +66,8 @@ bool unreachable_has(const struct unreachable *set, const struct addr *ip, const
 bool unreachable_has_own(const struct unreachable *set, const struct addr *ip,
 			 uint64_t endpoint_id);
 
-/* Zeros if the service has no HTTP probe there. */
-struct site_votes unreachable_site(const struct unreachable *set, const char *service,
-				   const char *region);
+/* Whether clients outvote the probes of an address in the region. */
+bool unreachable_is_outvoted(const struct unreachable *set, const char *region);
 /* Whether each address of the region that is left out for the service still passes some probes. */
 bool unreachable_is_lossy(const struct unreachable *set, const char *region, const char *service);
 
