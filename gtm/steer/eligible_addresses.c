@@ -28,7 +28,8 @@ static enum edge_grade edge_grade_of(const struct view_member *member, const cha
 	return member_is_live(member->state) ? GRADE_LIVE : GRADE_DEAD;
 }
 
-/* For when health is ignored. Dead edges stay in views for days, and count only if none is live. */
+/* For when health is ignored. Dead edges stay in views for days, and count only if none is live.
+ * Those of a region that was taken out come no earlier than drained edges. */
 static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const char *service,
 				      enum answer_tier tier)
 {
@@ -36,7 +37,7 @@ static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const cha
 		if (edge_grade_of(edge_set->edges[i], service, tier) >= GRADE_LIVE)
 			return GRADE_LIVE;
 	}
-	return GRADE_DEAD;
+	return tier == TIER_OUT ? GRADE_LIVE : GRADE_DEAD;
 }
 
 /* ---- one site ---- */
@@ -288,7 +289,7 @@ static bool nested_host_fails_open(const struct nested_name *part, const struct 
 	if (part->has_low_share && opts->has_low_share)
 		return true;
 	return !opts->unreachable && part->has &&
-	       (part->is_enabled || opts->tier == TIER_UP || opts->tier == TIER_ALL);
+	       (part->is_enabled || opts->tier == TIER_UP || opts->tier >= TIER_OUT);
 }
 
 /* Replaces fill_site_edges() in a region where the name has endpoints. Errors: -ENOMEM. */
@@ -451,7 +452,7 @@ static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
 		return region->is_up;
 	if (tier == TIER_LOW_SHARE)
 		return region->finding == FINDING_LOW_SHARE && !region->is_out;
-	return tier == TIER_ALL ||
+	return tier >= TIER_OUT ||
 	       (!region->is_out && (tier == TIER_ENABLED || !region->has_stopped));
 }
 

@@ -80,6 +80,19 @@ def test_a_drain_applies_to_every_name_and_survives_a_restart(site):
     assert "fully validated" in site.delv(f"a.{ZONE}", "A")
 
 
+def test_a_drained_endpoint_is_the_last_choice_in_a_drained_region(site):
+    for endpoint in ONE, HOST, STATIC[0]:
+        site.ctl("drain", "endpoint", endpoint)
+    for region in "east", "west":
+        site.ctl("drain", "region", region, "--ramp", "0s")
+    site.expect("a", TWO)
+    site.expect("b", STANDBY)
+    site.expect("c", OTHER_HOST)
+    site.expect("s", *STATIC[1:])
+    site.ctl("drain", "endpoint", STANDBY)
+    site.expect("b", ONE)
+
+
 def test_a_drain_that_a_restart_would_undo_is_refused(site):
     site.gtm.stop()
     del site.gtm.config["state_directory"]

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "gtm/policy/planner.h"
 #include "gtm/proximity/geoip_ranking.h"
 #include "tests/unit/gtm/steer/world.h"
 
@@ -108,6 +109,38 @@ static void fail_open_spares_what_an_operator_drained(void **state)
 	w->view->members[0].draining = true;
 	world_build(w);
 	assert_string_equal(world_choose(w, "193.1.0.1"), "us-east");
+	world_free(w);
+}
+
+static void build_with_drained_region(struct world *w)
+{
+	const struct steer_time any = { MONO_ZERO, 0 };
+	const struct region_override down = { .kind = OVERRIDE_DOWN, .region = "eu-west" };
+	struct planner *planner;
+
+	world_build(w);
+	snapshot_unref(steer_table_snapshot(w->table));
+	assert_int_equal(planner_new(&w->conf, NULL, any, &planner), 0);
+	assert_int_equal(overrides_add(planner_overrides(planner), &down, any), 0);
+	assert_true(planner_step(planner, w->view, any) >= 0);
+	assert_int_equal(steer_table_for_zones(planner_decision(planner), NULL, NULL, &w->table),
+			 0);
+	planner_free(planner);
+}
+
+static void a_drained_edge_is_the_last_that_runs_in_a_drained_region(void **state)
+{
+	(void)state;
+	struct world *w = world_new();
+	world_edges(w, "eu-west", 2, HEALTH_UP);
+	w->view->members[0].draining = true;
+	build_with_drained_region(w);
+	assert_int_equal(world_distinct(w), 1);
+	assert_ptr_equal(world_edge_for(w, 0), &w->view->members[1]);
+	w->view->members[1].state = MEMBER_DEAD;
+	build_with_drained_region(w);
+	assert_int_equal(world_distinct(w), 1);
+	assert_ptr_equal(world_edge_for(w, 0), &w->view->members[0]);
 	world_free(w);
 }
 
@@ -316,6 +349,7 @@ int main(void)
 		cmocka_unit_test(a_draining_edge_leaves_the_answers_at_once),
 		cmocka_unit_test(when_all_are_down_all_count_as_up),
 		cmocka_unit_test(fail_open_spares_what_an_operator_drained),
+		cmocka_unit_test(a_drained_edge_is_the_last_that_runs_in_a_drained_region),
 		cmocka_unit_test(an_address_that_is_not_allowed_is_not_answered),
 		cmocka_unit_test(a_gtm_cannot_answer_for_a_region),
 		cmocka_unit_test(before_anything_is_known_there_is_the_fallback_or_nothing),
