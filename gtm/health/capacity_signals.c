@@ -6,13 +6,8 @@
 
 #include <math.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
-
-enum {
-	FULL_SHARE_PCT = 72,     /* of its origins, with which an edge keeps its full capacity */
-	DEGRADED_SHARE_PCT = 50, /* assumed if a region summary reports only "degraded" */
-	MIN_BUSY_PERMILLE = 400, /* an edge may be less busy than this without any request */
-};
 
 static bool takes_clients(const struct view_member *edge)
 {

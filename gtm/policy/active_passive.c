@@ -34,7 +34,7 @@ uint8_t active_passive_region(const struct planner *planner, size_t service)
 /* Clients cannot be split, so error steering's share is rounded to all or none. */
 static bool fails_by_errors(const struct planner_site *site)
 {
-	return 2 * site->error_status.shed_permille >= ALL_PERMILLE;
+	return site->error_status.shed_permille >= ACTIVE_PASSIVE_ERRORS_PERMILLE;
 }
 
 /* ---- the shared state ---- */

@@ -4,10 +4,9 @@
  */
 #include "gtm/policy/active_regions.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/cursor.h"
 #include "core/base/must.h"
-
-enum { UNUSED_MS = 3600 * 1000 };
 
 struct active_region *active_regions_find(struct active_regions *set, uint64_t service)
 {
@@ -36,7 +35,7 @@ void active_regions_expire(struct active_regions *set, mono_t now)
 	for (size_t i = set->n; i-- > 0;) {
 		if (set->all[i].is_configured)
 			set->all[i].seen_at = now;
-		else if (mono_diff_ms(now, set->all[i].seen_at) > UNUSED_MS)
+		else if (mono_diff_ms(now, set->all[i].seen_at) > ACTIVE_REGION_MEMORY_MS)
 			set->all[i] = set->all[--set->n];
 	}
 }
