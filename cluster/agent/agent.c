@@ -457,6 +457,8 @@ static void on_agent_second(void *arg)
 	CHANNELS_CALL(cluster, every_second);
 	if (cluster->agent.view && cluster->agent.view->is_isolated != agent_is_isolated(cluster))
 		agent_view_changed(&cluster->agent);
+	if (!cluster->view_due)
+		cluster->view_current_ns = loop_now(cluster->thread.loop).ns;
 }
 
 static void on_seeds(const struct addr *addrs, size_t n, void *arg)

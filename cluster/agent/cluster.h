@@ -142,6 +142,9 @@ int cluster_renew_certificate(struct cluster *cluster, struct span certificate);
 typedef void (*cluster_view_fn)(struct view *view, void *arg);
 int cluster_subscribe(struct cluster *cluster, struct mailbox *mailbox, cluster_view_fn fn,
 		      void *arg);
+/* When the last view was known to be up to date: about a second ago, unless the cluster thread
+ * hangs or can build no view. Any thread. */
+mono_t cluster_view_current_at(const struct cluster *cluster);
 
 /* These publish facts of this member; an unchanged fact is not sent again. Any thread. Errors:
  * -ENOMEM; -EINVAL (over 768 services, a name over 128 bytes, inconsistent numbers). */

@@ -79,6 +79,7 @@ struct cluster {
 	struct view_cache *view_cache; /* owned; NULL before the first view */
 	uint64_t view_number;
 	bool view_due;
+	_Atomic int64_t view_current_ns; /* see cluster_view_current_at() */
 
 	mono_t started_at, refused_log_at, alone_log_at, expiry_log_at;
 	int64_t isolated_in_ms; /* running time left until silence counts as isolation */

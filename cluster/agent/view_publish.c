@@ -191,8 +191,14 @@ void publish_view(struct cluster *cluster)
 	agent_count(cluster, CLUSTER_METRIC_VIEWS, 1);
 	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
 	(void)view_post(view, subscriber);
+	cluster->view_current_ns = loop_now(cluster->thread.loop).ns;
 	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_VIEW_CPU,
 			  (uint64_t)(thread_cpu_ns() - began_ns) / 1000);
+}
+
+mono_t cluster_view_current_at(const struct cluster *cluster)
+{
+	return (mono_t){ cluster->view_current_ns };
 }
 
 void on_view_timer(void *arg)

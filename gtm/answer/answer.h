@@ -15,6 +15,7 @@
 #include "gtm/answer/query_parse.h"
 #include "gtm/answer/query_stats.h"
 #include "gtm/answer/rrl.h"
+#include "gtm/answer/stale_view.h"
 #include "gtm/answer/tsig.h"
 #include "gtm/dnssec/online_nsec_sign.h"
 #include "gtm/steer/alias_answers.h"
@@ -75,8 +76,11 @@ struct answer_context {
 	struct metric_block *metrics;
 	struct query_stats *stats;
 	struct sampler *sampler;
-	struct askers *askers;     /* NULL: none */
-	struct recorder *recorder; /* NULL: none */
+	struct askers *askers;                  /* NULL: none */
+	struct recorder *recorder;              /* NULL: none */
+	const struct stale_view *stale;         /* NULL: no cluster, and the next two are unused */
+	const struct view_secret *secrets;      /* see struct gtm_worker_config */
+	const _Atomic int64_t *yields_until_ns; /* see struct gtm_config */
 	bool truncates_clients;
 	struct answer_trace *trace; /* only in a replay, where it replaces the counters */
 	const struct deferred_zones *update_zones; /* NULL: none */

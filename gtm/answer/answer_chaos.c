@@ -27,6 +27,11 @@ void answer_chaos(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 	struct span text = chaos_text(a->ctx->self, span_of(q->name, q->name_len));
+	uint8_t proof[STALE_PROOF_BYTES];
+
+	if (a->ctx->stale && stale_challenge_answer(a->ctx->stale, loop_now(a->ctx->loop),
+						    a->ctx->secrets, q, proof))
+		text = span_of(proof, sizeof(proof));
 	size_t len = WIRE_RECORD_HEAD + 1 + text.len;
 
 	if (text.len == 0 || (q->type != DNS_TYPE_TXT && q->type != DNS_TYPE_ANY)) {

@@ -38,6 +38,7 @@ struct dns_response {
 	bool by_wildcard;     /* any name below has the same answer */
 	bool is_negative;     /* NXDOMAIN or NODATA, also at the end of a CNAME chain */
 	bool is_compact;      /* NXDOMAIN with a compact denial (RFC 9824 5.1) */
+	bool is_yielded;      /* SERVFAIL, so that the resolver queries a fresh GTM */
 	bool truncated;       /* a required RRset did not fit; nothing more is added */
 };
 

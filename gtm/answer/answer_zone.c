@@ -197,6 +197,27 @@ __attribute__((noinline)) static void trace_steered(const struct answer_context 
 	}
 }
 
+/* Returns true after setting SERVFAIL, if this GTM is stale and another name server of the zone is
+ * fresh. Resolvers then try that one at once. Silence would cost them a timeout. */
+static bool yield_to_fresh_gtm(struct dns_response *a, const struct name_lookup *lookup)
+{
+	const struct answer_context *ctx = a->ctx;
+
+	if (!ctx->stale)
+		return false;
+	const mono_t until = { ctx->yields_until_ns[zone_index(lookup->seek.zone)] };
+	if (!until.ns || !mono_before(loop_now(ctx->loop), until))
+		return false;
+	if (mono_before(loop_now(ctx->loop), stale_view_begins(ctx->stale)))
+		return false;
+	a->rcode = RCODE_SERVFAIL;
+	a->flags &= (uint16_t)~FLAG_AA;
+	a->ede = EDE_NOT_READY;
+	a->ede_text = "stale view of the cluster";
+	a->is_yielded = true;
+	return true;
+}
+
 /* Returns the offset of the target if the answer is a CNAME, and else 0. */
 static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup, uint16_t type)
 {
@@ -212,6 +233,8 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 	int32_t steered = lookup->alias ? alias_steered_name(lookup->alias) : lookup->node->steer;
 	if (*a->ret_steered == ZONE_NO_STEER) /* the first of a chain, as in `explain` */
 		*a->ret_steered = steered;
+	if (steered != ZONE_NO_STEER && yield_to_fresh_gtm(a, lookup))
+		return 0;
 	a->scope_bits = MAX(a->scope_bits, chosen.scope_bits); /* of all names in a chain */
 	if (a->ctx->trace) {
 		*a->ctx->trace = (struct answer_trace){

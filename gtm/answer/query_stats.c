@@ -173,8 +173,12 @@ void count_response(const struct dns_response *a)
 	if (a->transport == ANSWER_TCP && check_token_matches(a->question->query.cookie))
 		return;
 	metric_add(metrics, by_transport[a->transport], 1);
-	metric_add(metrics, a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
-		   1);
+	if (a->is_yielded)
+		metric_add(metrics, GTM_METRIC_STALE, 1);
+	else
+		metric_add(metrics,
+			   a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
+			   1);
 	query_stats_answer(a->ctx->stats, a);
 	if (a->truncated)
 		metric_add(metrics, GTM_METRIC_TRUNCATED, 1);

@@ -34,6 +34,7 @@ static void gtm_config_free(struct snapshot *snapshot)
 		dynamic_zone_free(config->dynamic[i]);
 	free(config->dynamic);
 	free(config->serials);
+	free(config->yields_until_ns);
 	json_decref(config->saved_serials);
 	gtm_steering_fini(&config->steering);
 	rrl_free(config->limit);

@@ -22,17 +22,18 @@ struct gtm_config {
 	struct zone_set *zones; /* a reference; control thread only: gtm_config_set_zones() */
 	/* A reference; control thread only. NULL: no steered name is signed. */
 	struct sig_cache *sigs;
-	struct gtm_steering steering;   /* owned */
-	struct server_identity self;    /* in conf's memory */
-	struct gtm_transfers transfers; /* in conf's memory */
-	struct gtm_updates updates;     /* in conf's memory */
-	struct dynamic_zone **dynamic;  /* owned; for each zone; NULL without `update` */
-	struct serial_base *serials;    /* owned; for each zone */
-	json_t *saved_serials;          /* as load_zones() read them */
-	struct rrl *limit;              /* owned; NULL: none */
-	struct query_sinks sinks;       /* owned */
-	struct tls_context *tls;        /* a reference; NULL: none */
-	struct buf included;            /* the paths of $INCLUDE files, each NUL-terminated */
+	struct gtm_steering steering;     /* owned */
+	struct server_identity self;      /* in conf's memory */
+	struct gtm_transfers transfers;   /* in conf's memory */
+	struct gtm_updates updates;       /* in conf's memory */
+	struct dynamic_zone **dynamic;    /* owned; for each zone; NULL without `update` */
+	struct serial_base *serials;      /* owned; for each zone */
+	_Atomic int64_t *yields_until_ns; /* owned; each zone's lease (fresh_peers.h); mutable */
+	json_t *saved_serials;            /* as load_zones() read them */
+	struct rrl *limit;                /* owned; NULL: none */
+	struct query_sinks sinks;         /* owned */
+	struct tls_context *tls;          /* a reference; NULL: none */
+	struct buf included;              /* the paths of $INCLUDE files, each NUL-terminated */
 };
 
 enum gtm_config_outcome {
@@ -93,6 +94,7 @@ struct gtm_worker_config {
 	struct overlay *overlay;     /* a reference, added before workers see it; NULL: none */
 	struct alias_table *aliases; /* likewise */
 	bool holds_queries;          /* see dns_listeners_hold(); also set before workers see it */
+	struct view_secret secrets[VIEW_MAX_SECRETS]; /* the view's, or zeros; likewise */
 };
 /* `decision` must belong to `config`. `before` (may be NULL) saves work. Errors: -ENOMEM. */
 int gtm_worker_config_new(struct gtm_config *config, struct decision *decision,

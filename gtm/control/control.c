@@ -7,12 +7,13 @@
 #include "gtm/control/probe_comparison.h"
 
 #include "cluster/channel/member_cache_file.h"
+#include "cluster/model/thresholds.h"
 #include "cluster/records/origin_drain_record.h"
 #include "gtm/control/socket_bind.h"
 #include "gtm/control/target_prefetch.h"
 #include "gtm/forecast/readiness.h"
 
-enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000, EDGES_JOIN_MS = 5000 };
+enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
@@ -115,6 +116,7 @@ static int gtm_listen(void *arg, size_t n_workers)
 		.deferred = *replica_set_service(control->replicas),
 		.data = control->data,
 		.askers = control->daemon.conf.cluster ? &control->askers : NULL, /* for edges */
+		.stale = control->daemon.conf.cluster ? &control->stale : NULL,
 	};
 	r = gtm_bind_handover(&control->daemon, "dns-clients", "tcp", &setup.handover_fd);
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
@@ -212,9 +214,12 @@ static int gtm_start(void *arg)
 	const struct cluster_start start = { .secrets_subscriber = &secrets,
 					     .rtt_subscriber = &rtts };
 
-	control->knows_edges_at = mono_add_ms(mono_read(), EDGES_JOIN_MS);
+	control->stale.started_at = mono_read();
+	control->knows_edges_at = mono_add_ms(control->stale.started_at, JOIN_MS);
 	replica_set_start(control->replicas, daemon->predecessor != NULL);
 	int r = daemon->conf.cluster ? daemon_join_cluster(daemon, start) : gtm_joined(control);
+	if (r == 0 && daemon->cluster)
+		r = fresh_peers_start(&control->stale, control->data, &control->fresh_peers);
 	for (size_t i = 0; r == 0 && i < daemon->n_workers; i++)
 		r = gtm_worker_start(daemon->workers[i]);
 	return err_pass(r);
@@ -302,6 +307,7 @@ static void gtm_fini(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
+	fresh_peers_free(TAKE(control->fresh_peers));
 	gtm_xdp_close(TAKE(control->xdp));
 	buf_fini(&control->refused_included);
 	gtm_targets_close(TAKE(control->targets));

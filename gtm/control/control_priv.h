@@ -21,6 +21,7 @@
 #include "gtm/control/control.h"
 #include "gtm/control/delegation_watch.h"
 #include "gtm/control/drill.h"
+#include "gtm/control/fresh_peers.h"
 #include "gtm/control/secondary_addresses.h"
 #include "gtm/control/serial_sync.h"
 #include "gtm/control/steering_state_files.h"
@@ -68,6 +69,7 @@ struct gtm_control {
 	bool is_on_trial;       /* provisional ever since `config` was loaded */
 	bool is_reloading;      /* the background thread is loading the zones */
 	bool is_steering_sound; /* the planner's decision is known to have no problem to report */
+	bool fails_static;      /* as last logged */
 	json_t *warnings;       /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;     /* the next check */
 	mono_t trim_at;         /* when the last configuration's memory goes back to the system */
@@ -100,7 +102,9 @@ struct gtm_control {
 	struct dnssec_routes dnssec_routes;
 	struct record_routes record_routes;
 	struct backup_routes backup_routes;
-	struct askers askers; /* shared with the workers */
+	struct askers askers;            /* shared with the workers */
+	struct stale_view stale;         /* likewise */
+	struct fresh_peers *fresh_peers; /* owned; NULL: no cluster */
 };
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')

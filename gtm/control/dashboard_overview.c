@@ -225,7 +225,7 @@ json_t *gtm_overview(void *arg)
 	json_object_set_new(
 		decided, "drills",
 		drills_to_json(gtm_drills_registry(control->drill), loop_now(control->loop)));
-	if (decision->is_cut_off)
+	if (control->fails_static)
 		overview_warn(decided, GTM_CUT_OFF_TEXT);
 	return decided;
 }

@@ -236,9 +236,14 @@ static void gtm_problems_report_steering(struct gtm_control *control, struct pro
 	bool knows_edges = !mono_before(loop_now(control->loop), control->knows_edges_at);
 	size_t n_before = list->n_added;
 
+	if (fresh_peers_yielded(control->fresh_peers))
+		problem_add(
+			list, PROBLEM_WARNING, "steering",
+			"The GTM's view of the cluster is stale, so it answers steered names with "
+			"SERVFAIL, and resolvers query a fresh GTM: check its gossip");
 	if (control->is_steering_sound)
 		return;
-	if (decision->is_cut_off)
+	if (control->fails_static)
 		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
 	gtm_problems_report_unrelieved(decision, list);
 	gtm_problems_report_rules(decision, list);

@@ -33,7 +33,6 @@ static void update_decision_metrics(struct gtm_control *control)
 			n_spilled += site->why_limited != NULL;
 		}
 	}
-	metric_set(control->daemon.metrics, METRIC_FAIL_STATIC, decision->is_cut_off);
 	metric_set(control->daemon.metrics, METRIC_SITES_DOWN, n_down);
 	metric_set(control->daemon.metrics, METRIC_SITES_SPILLED, n_spilled);
 }
@@ -76,6 +75,37 @@ static void publish_geofences(struct gtm_control *control)
 	buf_fini(&record);
 }
 
+/* A new process answers from the saved view until it has joined, which is no partition. */
+static void report_fail_static(struct gtm_control *control)
+{
+	bool fails_static = planner_decision(control->planner)->is_cut_off &&
+			    !mono_before(loop_now(control->loop), control->knows_edges_at);
+
+	if (fails_static == control->fails_static)
+		return;
+	control->fails_static = fails_static;
+	control->is_steering_sound = false;
+	metric_set(control->daemon.metrics, METRIC_FAIL_STATIC, fails_static);
+	if (fails_static)
+		LOG_WARN("steer.fail_static",
+			 kv_str("then", "unreachable regions keep their last known state"),
+			 kv_str("do", "check this GTM's network; if a region is really down, run "
+				      "`meridianctl override REGION down`"));
+	else
+		LOG_INFO("steer.fail_static_ended");
+}
+
+/* Call when the workers' table follows the view. Whatever prevents that makes this GTM stale. */
+static void confirm_view(struct gtm_control *control)
+{
+	const struct daemon *daemon = &control->daemon;
+
+	if (!daemon->cluster || !daemon->view || daemon->view->is_isolated)
+		return;
+	if (planner_is_current(control->planner))
+		control->stale.current_ns = cluster_view_current_at(daemon->cluster).ns;
+}
+
 void gtm_steer(struct gtm_control *control)
 {
 	struct target_set *targets = gtm_targets_served(control->targets);
@@ -95,6 +125,9 @@ void gtm_steer(struct gtm_control *control)
 		    0)
 			gtm_probes_schedule(control);
 	}
+	if (control->daemon.view && memcmp(control->daemon.view->secrets, control->data->secrets,
+					   sizeof(control->data->secrets)) != 0)
+		control->table_is_stale = true;
 	if (r == PLANNER_CHANGED || control->table_is_stale) {
 		r = gtm_publish_table(control);
 		control->table_is_stale = r < 0;
@@ -102,6 +135,9 @@ void gtm_steer(struct gtm_control *control)
 	if (r < 0)
 		LOG_ERROR("steer.table", kv_err(r),
 			  kv_str("then", "the previous table stays in use"));
+	else
+		confirm_view(control);
+	report_fail_static(control);
 	publish_planner_records(control);
 	if (control->daemon.cluster)
 		publish_geofences(control);
@@ -145,6 +181,10 @@ static void on_steer_timer(void *arg)
 
 	loop_timer_set(&control->steer_timer, is_idle ? whole_second_before(next_at) : next_at);
 	gtm_steer(control);
+	liveness_set_unready(&control->daemon,
+			     fresh_peers_yielded(control->fresh_peers) == YIELDS_ALL
+				     ? "the view of the cluster is stale, and another GTM is fresh"
+				     : NULL);
 	gtm_drills_update(control->drill);
 	if (control->daemon.phase == DAEMON_SERVING && !control->is_reloading &&
 	    !resigner_is_running(control->resigner))

@@ -28,6 +28,8 @@ int gtm_publish_table(struct gtm_control *control)
 	}
 	data->overlay = acme_dns01_overlay(control->dns01, control->config);
 	data->holds_queries = control->is_catching_up;
+	if (control->daemon.view)
+		memcpy(data->secrets, control->daemon.view->secrets, sizeof(data->secrets));
 	steer_log_changes(control->data ? control->data->steer : NULL, data->steer);
 	gtm_moves_update(control, data->steer);
 	gtm_worker_config_unref(control->data);
@@ -35,6 +37,7 @@ int gtm_publish_table(struct gtm_control *control)
 	if (control->daemon.phase == DAEMON_SERVING)
 		secondary_addresses_wake(control->addresses);
 	metric_add(control->daemon.metrics, METRIC_TABLES, 1);
+	r = fresh_peers_set_data(control->fresh_peers, data);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
 		r = gtm_worker_set_data(control->daemon.workers[i], data);
 	return err_pass(r);

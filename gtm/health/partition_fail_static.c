@@ -395,6 +395,19 @@ bool partition_is_calm(const struct partition *partition, size_t n_regions, mono
 	return true;
 }
 
+bool partition_is_current(const struct partition *partition, const struct steer_conf *conf)
+{
+	bool has_edges = false, hears_edges = false;
+
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		if (partition->regions[i].is_held)
+			return false;
+		has_edges |= conf->regions[i].n_addresses > 0;
+		hears_edges |= partition->regions[i].state == CONTACT_LIVE;
+	}
+	return !partition->is_cut_off && (hears_edges || !has_edges);
+}
+
 void partition_fini(struct partition *partition)
 {
 	for (size_t i = 0; i < ARRAY_LEN(partition->regions); i++) {

@@ -69,4 +69,6 @@ int partition_update(struct partition *partition, const struct steer_conf *conf,
 		     mono_t now);
 /* True if no edge has fallen silent recently, so no partition can be starting. */
 bool partition_is_calm(const struct partition *partition, size_t n_regions, mono_t now);
+/* False while a region is answered from its last known state, or no edge is known at all. */
+bool partition_is_current(const struct partition *partition, const struct steer_conf *conf);
 void partition_fini(struct partition *partition);

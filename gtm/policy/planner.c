@@ -252,6 +252,11 @@ struct decision *planner_decision(const struct planner *planner)
 	return planner->decision;
 }
 
+bool planner_is_current(const struct planner *planner)
+{
+	return partition_is_current(&planner->partition, planner->conf);
+}
+
 struct span planner_record(const struct planner *planner, enum record_kind record)
 {
 	return buf_span(&planner->records[record]);

@@ -42,6 +42,8 @@ struct decision *planner_preview(const struct planner *planner, const struct ste
 				 struct steer_time moment);
 /* Both exist after the first step, and are borrowed until the next. */
 struct decision *planner_decision(const struct planner *planner);
+/* False while the decision rests on an old view, or on none. */
+bool planner_is_current(const struct planner *planner);
 /* An edge has keep-alive connections of the service that a change in DNS may have moved. */
 void planner_expect_keep_alive(struct planner *planner, size_t service, mono_t now);
 struct span planner_record(const struct planner *planner, enum record_kind record);

@@ -118,17 +118,9 @@ static void log_ejections(const struct decision *old, const struct decision *now
 void steer_log_changes(const struct steer_table *old_table, const struct steer_table *new_table)
 {
 	const struct steer_conf *conf = new_table->conf;
-	bool was_cut_off = old_table && old_table->decision->is_cut_off;
 
 	if (old_table)
 		log_ejections(old_table->decision, new_table->decision);
-	if (new_table->decision->is_cut_off && !was_cut_off)
-		LOG_WARN("steer.fail_static",
-			 kv_str("then", "unreachable regions keep their last known state"),
-			 kv_str("do", "check this GTM's network; if a region is really down, run "
-				      "`meridianctl override REGION down`"));
-	if (!new_table->decision->is_cut_off && was_cut_off)
-		LOG_INFO("steer.fail_static_ended");
 
 	/* A reload may reorder, add and remove names and regions. */
 	bool is_reload = old_table && old_table->conf != conf;

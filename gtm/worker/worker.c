@@ -80,6 +80,8 @@ static int gtm_worker_apply_data(struct gtm_worker *worker, struct gtm_worker_co
 	worker->serving.steer = data->steer;
 	worker->serving.overlay = data->overlay;
 	worker->serving.aliases = data->aliases;
+	worker->serving.secrets = data->secrets;
+	worker->serving.yields_until_ns = data->config->yields_until_ns;
 	worker->serving.snapshot = &data->snapshot;
 	worker->serving.keys = &data->config->transfers.keys;
 	worker->serving.transfers = &data->config->transfers.out;
@@ -234,6 +236,7 @@ int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 	worker->cpu = setup->is_pinned ? affinity_cpu_of(worker->base.slot) : PIN_NONE;
 	worker->serving.sampler = &worker->sampler;
 	worker->serving.askers = setup->askers;
+	worker->serving.stale = setup->stale;
 	worker->serving.wakeup = setup->notify_wakeup;
 	worker->serving.loop = worker->base.thread.loop;
 	worker->ports = (struct dns_listeners){

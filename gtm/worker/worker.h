@@ -17,6 +17,7 @@ struct gtm_worker_setup {
 	struct notify_wakeup *notify_wakeup; /* borrowed; signalled when a NOTIFY arrives */
 	struct gtm_worker_config *data;      /* a reference is taken */
 	struct askers *askers;               /* borrowed */
+	const struct stale_view *stale;      /* borrowed; NULL: no cluster */
 	struct deferred_service deferred;    /* gets UPDATE and replication requests */
 };
 

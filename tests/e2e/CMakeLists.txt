@@ -13,7 +13,7 @@ set(release_first
 	cluster_purge completion config dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs
 	drain_cache drift drill_run edge_ejection error_messages error_steering error_steering/comparison
 	error_steering/two_gtms eviction
-	failover faults forget full_disk importer/command
+	failover failover/stale_gtm faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
 	primary/primary_large_region probes purge_restart reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
@@ -52,7 +52,7 @@ set(cpu_heavy capacity change graders idle)
 set(longest
 	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec
 	docs drill_run error_steering error_steering/comparison eviction failover faults graders idle join quickstart
-	draining/deadline_wait failover/keep_alive operations/rolling_restart reachability reload_origins rollouts/end_state
+	draining/deadline_wait failover/keep_alive failover/stale_gtm operations/rolling_restart reachability reload_origins rollouts/end_state
 	rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses slow status waf)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fuzz_dns_query: any packet gets silence or a well-formed answer with its id that is not longer
- * than the asker takes.
+ * than the asker takes. None is a fresh GTM's proof.
  */
 #include "core/base/obj.h"
 #include "gtm/answer/query_parse.h"
@@ -30,10 +30,19 @@ static void check(const struct stage *stage, struct span packet, enum answer_tra
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+	static const struct view_secret secrets[VIEW_MAX_SECRETS] = { { .has_probe_key = true } };
+	static const _Atomic int64_t no_lease;
+	static struct stale_view fresh = { .current_ns = INT64_MAX / 2 };
 	static struct stage *stage;
+	struct stale_nonce nonce;
 
-	if (!stage)
+	if (!stage) {
 		stage = stage_new();
+		stage->serving.stale = &fresh;
+		stage->serving.secrets = secrets;
+		stage->serving.yields_until_ns = &no_lease;
+	}
+	MUST(!stale_challenge_verify(secrets, span_of(data, size), &nonce));
 	check(stage, span_of(data, size), ANSWER_UDP);
 	check(stage, span_of(data, size), ANSWER_TCP);
 	return 0;

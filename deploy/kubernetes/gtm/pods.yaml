@@ -49,7 +49,7 @@ spec:
             - {name: gossip-tcp, containerPort: 7948, hostPort: 7948, protocol: TCP}
             - {name: gossip-udp, containerPort: 7948, hostPort: 7948, protocol: UDP}
             - {name: admin, containerPort: 9101}
-          startupProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, failureThreshold: 90}
+          startupProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 2, failureThreshold: 90}
           readinessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
           # Not /healthz, which fails during a drain: a drained pod must not be restarted.
           livenessProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 10, timeoutSeconds: 5}
