@@ -12,8 +12,8 @@ target_compile_definitions(health-rules PUBLIC MERIDIAN_RULE_SWITCHES)
 target_compile_options(health-rules PRIVATE -O2)
 set_target_properties(health-rules PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
 
-add_executable(health-sim main.c cases.c cluster.c edge_health.c faults.c generate.c oracle.c probe_health.c score.c
-	traffic.c)
+add_executable(health-sim main.c cases.c cluster.c edge_health.c exchange.c faults.c generate.c oracle.c origins.c
+	probe_health.c score.c traffic.c)
 target_link_libraries(health-sim PRIVATE health-rules)
 target_compile_options(health-sim PRIVATE -O2)
 set_target_properties(health-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

@@ -117,6 +117,73 @@ static void always_slower(struct scenario *s)
 	s->regions->extra_ms = 1500;
 }
 
+static void from_start(struct scenario *s)
+{
+	s->faults->start_s = BEGIN_S + 3;
+	s->faults->end_s = s->faults->start_s + LONG_S;
+}
+
+static void night_polls(struct scenario *s)
+{
+	long_polls(s);
+	s->routes[N_PAGES].usual_ms = 20000;
+	s->poll_events = 1;
+	s->clients_end_polls = false;
+	s->quiet_from_s = s->faults->start_s;
+}
+
+/* Each client polls once a second, so the origins refuse the same ones every time. */
+static void fixed_interval(struct scenario *s)
+{
+	s->regions->rps = N_NETWORKS;
+	s->period_s = 1;
+	s->drift_ms = 0;
+}
+
+static void tenth_posts(struct scenario *s)
+{
+	s->routes->method = METHOD_POST;
+	for (int i = 0; i < s->n_regions; i++)
+		set_first_route_share(s, i, 0.1);
+}
+
+static void idle_peers(struct scenario *s)
+{
+	for (int i = 1; i < s->n_regions; i++) {
+		s->regions[i].rps = 0;
+		s->regions[i].n_networks = 0;
+	}
+}
+
+/* Six more pages, on a host of their own, have 60% of the first region's requests, and 12% of the
+ * others'. */
+static void six_kinds(struct scenario *s)
+{
+	static const char *const paths[] = { "/pay", "/ship", "/rate", "/mail", "/feed", "/chat" };
+
+	for (size_t k = 0; k < ARRAY_LEN(paths); k++)
+		s->routes[s->n_routes++] = (struct route){ paths[k], .host = 1, .usual_ms = 10 };
+	for (int i = 0; i < s->n_regions; i++) {
+		double share = i ? 0.12 : 0.6;
+
+		for (int k = 0; k < s->n_routes; k++)
+			s->regions[i].routes[k] = k < N_PAGES ? (1 - share) / N_PAGES : share / 6;
+	}
+}
+
+static void active_passive(struct scenario *s)
+{
+	idle_peers(s);
+	s->is_active_passive = true;
+}
+
+static void queues_and_retries(struct scenario *s)
+{
+	s->queue_ms = 5000;
+	s->n_retries = 2;
+	s->backoff_ms = 500;
+}
+
 #define AT_EDGE(what, ...)                                                                         \
 	{                                                                                          \
 		SCOPE_EDGE, SYMPTOM_##what, __VA_ARGS__                                            \
@@ -150,6 +217,19 @@ static const struct named_case {
 	{ "loss-full-peers",    IN_REGION(LOSS, .share = 0.2), full_peers },
 	{ "stop-full-peers",    IN_REGION(STOPPED), brief_with_full_peers },
 	{ "500-full-peers",     IN_REGION(5XX), brief_with_full_peers },
+	{ "all-500",            IN_REGION(5XX) },
+	{ "hang-from-start",    IN_REGION(HANG), from_start },
+	{ "night-polls",        { SCOPE_NONE }, night_polls },
+	{ "shed-fifth-pollers", IN_REGION(OVERLOAD, .share = 0.2), fixed_interval },
+	{ "posts-hang",         { SCOPE_METHOD, SYMPTOM_HANG, .edge = ANY, .subject = METHOD_POST }, tenth_posts },
+	{ "third-of-networks",  { SCOPE_CLIENTS, SYMPTOM_5XX, .edge = ANY, .clients = 0.33 } },
+	{ "third-idle-peers",   { SCOPE_CLIENTS, SYMPTOM_5XX, .edge = ANY, .clients = 0.33 }, idle_peers },
+	{ "six-kinds",          { SCOPE_HOST, SYMPTOM_5XX, .region = ANY, .edge = ANY, .subject = 1 }, six_kinds },
+	{ "flapping",           IN_REGION(5XX, .on_s = 15, .off_s = 15) },
+	{ "queue",              IN_REGION(OVERLOAD, .share = 0.3), queues_and_retries },
+	{ "primary-500",        IN_REGION(5XX), active_passive },
+	{ "poison-crashes",     IN_REGION(POISON, .poison = { 0.5, 10000, .has_own_path = true }) },
+	{ "poison-blocks",      IN_REGION(POISON, .poison = { 0.5, 10000, true, true }) },
 	/* tests/e2e/outage_scenarios.py */
 	{ "connections",        AT_EDGE(FULL) },
 	{ "stuck-1-of-1",       AT_EDGE(STUCK) },
@@ -183,6 +263,7 @@ static void make_outage_site(struct scenario *s, uint64_t seed)
 				.n_gtms = 2,
 				.n_routes = N_PAGES,
 				.n_faults = 1,
+				.n_origins = 2,
 				.gtm_regions = { CONTROL, CONTROL },
 				.ttl_s = 5,
 				.period_s = N_NETWORKS / RPS,

@@ -4,6 +4,7 @@
  * modelled: a view is built once a second, from the reports of the second before.
  */
 #include "core/base/hash.h"
+#include "gtm/policy/active_passive.h"
 #include "tests/sim/health/world.h"
 
 enum { DETECTION_S = 3, N_GATEWAYS = 5, CHECK_FALL_S = 5, CHECK_RISE_S = 3 };
@@ -66,9 +67,16 @@ static void read_configuration(struct world *w)
 	buf_printf(&text,
 		   "node: {name: gtm, region: control}\ngeography: {database: /proc/self/fd/%d}\n"
 		   "dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: "
-		   "[{name: " HOST ", service: " SERVICE
-		   ", ttl: %ds, explore: false%s}]}]}\nregions:\n",
+		   "[{name: " HOST ", service: " SERVICE ", ttl: %ds%s",
 		   fileno(database), w->scenario->ttl_s, w->scenario->probe ? ", probe: {}" : "");
+	if (w->scenario->is_active_passive) {
+		buf_printf(&text, ", policy: failover, failback: manual, regions: [r0");
+		for (int i = 1; i < w->scenario->n_regions; i++)
+			buf_printf(&text, ", %s", w->regions[i].name);
+		buf_printf(&text, "]}]}]}\nstate_directory: /nonexistent\nregions:\n");
+	} else {
+		buf_printf(&text, ", explore: false}]}]}\nregions:\n");
+	}
 	for (int i = 0; i < w->scenario->n_regions; i++)
 		buf_printf(&text,
 			   "- {name: %s, location: {latitude: 0, longitude: %f}, addresses: "
@@ -220,7 +228,8 @@ static void update_members(struct world *w)
 		apply_event(w, m);
 		if (m->is_gtm)
 			continue;
-		bool is_stopped = fault_at(w, m->index, SYMPTOM_STOPPED);
+		bool is_stopped = fault_at(w, m->index, SYMPTOM_STOPPED) ||
+				  origins_have_crashed(w, STEERED, m->region);
 		m->check_streak_s = is_stopped != m->origins_are_down ? m->check_streak_s + 1 : 0;
 		if (m->check_streak_s >= (is_stopped ? CHECK_FALL_S : CHECK_RISE_S))
 			m->origins_are_down = is_stopped;
@@ -423,9 +432,21 @@ static void step_gtm(struct world *w, struct member *gtm)
 	}
 }
 
+/* After the faults, an operator makes the primary region active again. */
+static void fail_back(struct world *w)
+{
+	struct planner *planner = w->members[w->n_edges].planner;
+	int since_s = w->now_s - scenario_end_s(w->scenario);
+
+	if (since_s > 0 && since_s % OPERATOR_S == 0 && active_passive_region(planner, 0) != 0)
+		active_passive_move(planner, 0, 0, world_moment(w));
+}
+
 void members_step(struct world *w)
 {
 	update_members(w);
+	if (w->scenario->is_active_passive)
+		fail_back(w);
 	if (w->now_s > 0)
 		probe_health_step(w);
 	build_views(w);

@@ -10,10 +10,12 @@
 #include "core/base/rng.h"
 #include "edge/log/request_rate.h"
 #include "edge/outcome/outcome_recorder.h"
+#include "gtm/policy/active_passive.h"
 #include "tests/sim/health/world.h"
 
 enum { STALL_MS = 3000, STATUS_PERIOD_S = 2, GRPC_FIRST_SERVER_ERROR = 13 };
-enum { NOTE_WEIGHT, NOTE_STALL_MS, NOTE_HAS_STALLED, NOTE_KEYS };
+enum { NOTE_KEYS };                    /* of a request */
+enum { NOTE_WEIGHT, NOTE_STALLED_MS }; /* of an attempt */
 
 struct edge_state {
 	struct outcome_windows windows;
@@ -66,20 +68,25 @@ void edge_health_reload(struct world *w, struct member *edge)
 
 /* ---- rescue ---- */
 
-enum forwarding edge_health_forwards(struct world *w, struct member *edge, struct request *request)
+int edge_health_route(struct world *w, struct member *edge, struct request *request)
 {
 	unsigned forward = w->regions[edge->region].row.forward;
 
-	(void)request;
-	if (edge->is_ejected)
-		return forward ? FORWARD_ABROAD : FORWARD_TO_NEIGHBOUR;
-	return forward && rng_below(&edge->health->rng, RESCUE_FORWARD_ALL) < forward
-		       ? FORWARD_ABROAD
-		       : FORWARD_NOT;
+	if (edge->is_ejected && !forward && !request->declined)
+		return edge->region;
+	if (edge->is_ejected || request->declined ||
+	    (forward && rng_below(&edge->health->rng, RESCUE_FORWARD_ALL) < forward))
+		return exchange_next_target(w, edge, request);
+	return HOME;
 }
 
-bool edge_health_accepts(const struct world *w, const struct member *edge,
-			 const struct request *request)
+int edge_health_repeat(struct world *w, struct member *edge, struct request *request,
+		       const struct attempt *local)
+{
+	return local->result.has_no_origin ? exchange_next_target(w, edge, request) : HOME;
+}
+
+bool edge_health_accepts(struct world *w, struct member *edge, const struct request *request)
 {
 	(void)request;
 	return !edge->is_ejected && !w->regions[edge->region].row.forward;
@@ -91,8 +98,6 @@ bool edge_health_accepts(const struct world *w, const struct member *edge,
 static float sampled_weight(struct edge_state *h, const struct request *request,
 			    enum outcome_class class)
 {
-	if (request->is_probe)
-		return 0;
 	h->n_now[class] += request->weight;
 	double n = MAX(h->n_now[class], h->n_before[class]) / request->weight;
 
@@ -103,7 +108,8 @@ static float sampled_weight(struct edge_state *h, const struct request *request,
 		       : 0;
 }
 
-static struct outcome_sample sample_of(const struct edge_state *h, struct request *request)
+static struct outcome_sample sample_of(const struct edge_state *h, struct request *request,
+				       const struct attempt *attempt)
 {
 	if (!request->note[NOTE_KEYS]) {
 		const struct span path = span_of(request->path, request->path_len);
@@ -119,35 +125,42 @@ static struct outcome_sample sample_of(const struct edge_state *h, struct reques
 		.kind = (uint32_t)request->note[NOTE_KEYS],
 		.directory = (uint32_t)(request->note[NOTE_KEYS] >> 32),
 		.min_slow_ms = STALL_MS / SLOW_DIVISOR,
-		.stalled_ms = (uint32_t)request->note[NOTE_HAS_STALLED],
-		.weight = (float)request->note[NOTE_WEIGHT] / 1000,
+		.stalled_ms = (uint32_t)attempt->note[NOTE_STALLED_MS],
+		.weight = (float)attempt->note[NOTE_WEIGHT] / 1000,
 	};
 }
 
-int edge_health_begin(struct member *edge, struct request *request)
+static bool is_elsewhere(const struct attempt *attempt)
+{
+	return attempt->kind == ATTEMPT_FORWARD || attempt->kind == ATTEMPT_REPEAT;
+}
+
+void edge_health_begin(struct world *w, struct member *edge, struct request *request,
+		       struct attempt *attempt)
 {
 	struct edge_state *h = edge->health;
 
-	h->n_requests += request->rescue == RESCUE_IN || request->is_probe ? 0 : request->weight;
-	if (request->rescue == RESCUE_OUT || request->is_hit)
-		return NEVER_MS;
-	request->note[NOTE_WEIGHT] = (uint64_t)(1000 * sampled_weight(h, request, OUTCOME_ORIGIN));
-	if (!request->note[NOTE_WEIGHT])
-		return NEVER_MS;
-	if (request->rescue == RESCUE_AFTER_FAILURE)
-		return request->local_ms;
-	int64_t peak_ms = path_times_peak_ms(&h->times, sample_of(h, request).kind);
-	request->note[NOTE_STALL_MS] = MAX((int)STALL_MS, PEAK_FACTOR * (int)peak_ms);
-	return (int)request->note[NOTE_STALL_MS];
+	(void)w;
+	if (attempt->kind == ATTEMPT_LOCAL || attempt->kind == ATTEMPT_FORWARD)
+		h->n_requests += request->weight;
+	if (is_elsewhere(attempt) || request->is_hit)
+		return;
+	attempt->note[NOTE_WEIGHT] = (uint64_t)(1000 * sampled_weight(h, request, OUTCOME_ORIGIN));
+	if (!attempt->note[NOTE_WEIGHT])
+		return;
+	int64_t peak_ms = path_times_peak_ms(&h->times, sample_of(h, request, attempt).kind);
+	attempt->alarm_ms = MAX((int)STALL_MS, PEAK_FACTOR * (int)peak_ms);
 }
 
-void edge_health_waiting(struct member *edge, struct request *request)
+void edge_health_waiting(struct world *w, struct member *edge, struct request *request,
+			 struct attempt *attempt)
 {
-	struct outcome_sample sample = sample_of(edge->health, request);
+	struct outcome_sample sample = sample_of(edge->health, request, attempt);
 
-	sample.result = request->rescue == RESCUE_AFTER_FAILURE ? OUTCOME_ERROR : OUTCOME_STALLED;
-	sample.took_ms = (uint32_t)request->note[NOTE_STALL_MS];
-	request->note[NOTE_HAS_STALLED] = sample.took_ms;
+	(void)w;
+	sample.result = OUTCOME_STALLED;
+	sample.took_ms = (uint32_t)attempt->result.took_ms;
+	attempt->note[NOTE_STALLED_MS] = sample.took_ms;
 	outcome_windows_add(&edge->health->windows, &sample, 1);
 }
 
@@ -162,12 +175,13 @@ static enum outcome_result outcome_of(const struct result *result)
 	return result->status >= 400 || result->grpc_status ? OUTCOME_REFUSED : OUTCOME_ANSWERED;
 }
 
-static void sample_origin(struct edge_state *h, struct request *request)
+static void sample_origin(struct edge_state *h, struct request *request,
+			  const struct attempt *attempt)
 {
-	struct outcome_sample sample = sample_of(h, request);
+	struct outcome_sample sample = sample_of(h, request, attempt);
 
-	sample.result = outcome_of(&request->result);
-	sample.took_ms = (uint32_t)request->result.took_ms;
+	sample.result = outcome_of(&attempt->result);
+	sample.took_ms = (uint32_t)attempt->result.took_ms;
 	if (sample.result == OUTCOME_ABANDONED &&
 	    sample.took_ms < MAX((int64_t)ABANDONED_MS,
 				 PEAK_FACTOR * path_times_peak_ms(&h->times, sample.kind)))
@@ -177,25 +191,32 @@ static void sample_origin(struct edge_state *h, struct request *request)
 	outcome_windows_add(&h->windows, &sample, 1);
 }
 
-void edge_health_end(struct member *edge, struct request *request)
+void edge_health_done(struct world *w, struct member *edge, struct request *request,
+		      const struct attempt *last)
 {
 	struct edge_state *h = edge->health;
-	bool is_forwarded =
-		request->rescue == RESCUE_OUT || request->rescue == RESCUE_AFTER_FAILURE;
 	const struct outcome_sample sample = {
 		.service = h->service,
 		.class = OUTCOME_EDGE,
-		.result = request->result.status >= 500 && !is_forwarded ? OUTCOME_ERROR
-									 : OUTCOME_ANSWERED,
+		.result = last->result.status >= 500 && !is_elsewhere(last) ? OUTCOME_ERROR
+									    : OUTCOME_ANSWERED,
 		.network = error_network_key(dice_u64(request->ip, 0)),
-		.is_unsteered = !request->is_hit || is_forwarded,
-		.weight = request->result.status ? sampled_weight(h, request, OUTCOME_EDGE) : 0,
+		.is_unsteered = !request->is_hit || is_elsewhere(last),
+		.weight = last->result.status ? sampled_weight(h, request, OUTCOME_EDGE) : 0,
 	};
 
+	(void)w;
 	if (sample.weight > 0)
 		outcome_windows_add(&h->windows, &sample, 1);
-	if (request->note[NOTE_WEIGHT] && !is_forwarded)
-		sample_origin(h, request);
+}
+
+void edge_health_end(struct world *w, struct member *edge, struct request *request,
+		     struct attempt *attempt)
+{
+	if (attempt->note[NOTE_WEIGHT])
+		sample_origin(edge->health, request, attempt);
+	if (attempt->kind == ATTEMPT_GUEST)
+		edge_health_done(w, edge, request, attempt);
 }
 
 /* ---- status ---- */
@@ -220,7 +241,9 @@ enum problem_severity gtm_health_status(const struct member *gtm)
 {
 	const struct decision *decision = planner_decision(gtm->planner);
 	bool is_any_up = false, has_warning = decision->n_ejected || decision->is_cut_off;
+	uint8_t active = active_passive_region(gtm->planner, 0);
 
+	has_warning |= active != NO_REGION && active != 0;
 	for (size_t i = 0; i < decision->conf->n_regions; i++) {
 		const struct site_status *site = &decision_sites(decision, 0)[i];
 

@@ -6,7 +6,15 @@
 #include "tests/sim/health/world.h"
 
 enum { RTT_MS = 80, RTO_MS = 280, GRPC_NOT_FOUND = 5, GRPC_INTERNAL = 13, GRPC_UNAVAILABLE = 14 };
-enum { DICE_TIME = 20, DICE_BACKGROUND, DICE_POLL, DICE_FAULT, DICE_DELAY = 30, DICE_PACKET = 40 };
+enum {
+	DICE_TIME = 20,
+	DICE_BACKGROUND,
+	DICE_POLL,
+	DICE_STICKS,
+	DICE_FAULT,
+	DICE_DELAY = 30,
+	DICE_PACKET = 40
+};
 
 /* ---- scope ---- */
 
@@ -24,8 +32,8 @@ static bool covers_edge(const struct world *w, const struct fault *fault, int ed
 	       (fault->edge == ANY || fault->edge == edge - w->regions[region].first_edge);
 }
 
-static bool covers_request(const struct world *w, const struct fault *fault,
-			   const struct network *network, int route_number)
+bool fault_covers_request(const struct world *w, const struct fault *fault,
+			  const struct network *network, int route_number)
 {
 	const struct route *route = route_number == ANY ? NULL : &w->scenario->routes[route_number];
 
@@ -108,74 +116,64 @@ static double loss_harm(double loss)
 	return (double)n / N;
 }
 
+int faults_link_ms(const struct world *w, int region, int other, uint64_t dice)
+{
+	const struct fault *link = link_fault(w, region, other);
+
+	if (region == other)
+		return 0;
+	return RTT_MS +
+	       (link ? retransmit_ms(link->share, RTO_MS, dice_u64(dice, DICE_PACKET)) : 0);
+}
+
+/* ---- time ---- */
+
+void faults_select(struct world *w, bool ignores_pauses)
+{
+	w->n_active = 0;
+	w->has_fault = false;
+	for (int i = 0; i < w->scenario->n_faults; i++) {
+		const struct fault *fault = &w->scenario->faults[i];
+
+		if (fault->scope == SCOPE_NONE || w->now_s < fault->start_s ||
+		    w->now_s >= fault->end_s)
+			continue;
+		w->has_fault = true;
+		if (ignores_pauses || !fault->on_s ||
+		    (w->now_s - fault->start_s) % (fault->on_s + fault->off_s) < fault->on_s)
+			w->active[w->n_active++] = fault;
+	}
+}
+
 bool faults_step(struct world *w)
 {
 	bool has_changed = false;
 
-	w->n_active = 0;
 	for (int i = 0; i < w->scenario->n_faults; i++) {
 		const struct fault *fault = &w->scenario->faults[i];
 
-		if (fault->scope == SCOPE_NONE)
-			continue;
 		if (w->now_s == fault->start_s && fault->symptom == SYMPTOM_LOSS)
 			w->loss_harm[i] = loss_harm(fault->share);
 		has_changed |= w->now_s == fault->start_s || w->now_s == fault->end_s;
-		if (w->now_s >= fault->start_s && w->now_s < fault->end_s)
-			w->active[w->n_active++] = fault;
 	}
+	faults_select(w, false);
 	return has_changed;
-}
-
-/* ---- capacity ---- */
-
-double faults_capacity_rps(const struct world *w, int region)
-{
-	const struct region_spec *spec = w->regions[region].spec;
-	const struct fault *fault = fault_at(w, w->regions[region].first_edge, SYMPTOM_OVERLOAD);
-
-	return fault && fault->edge == ANY ? (1 - fault->share) * spec->rps : spec->capacity_rps;
-}
-
-double faults_edge_capacity_rps(const struct world *w, int edge)
-{
-	const struct fault *fault = fault_at(w, edge, SYMPTOM_OVERLOAD);
-	const struct region_spec *spec = w->regions[w->members[edge].region].spec;
-
-	return fault && fault->edge != ANY ? (1 - fault->share) * spec->rps / spec->n_edges
-					   : INFINITY;
-}
-
-/* Origins serve the first requests of each second, so a poller's luck depends on its phase. */
-static void shed_excess(const struct world *w, const struct loads *loads,
-			const struct request *request, int edge, struct result *result)
-{
-	int region = w->members[edge].region;
-	double load = loads->regions[region] / faults_capacity_rps(w, region);
-
-	if (w->n_active)
-		load = fmax(load, loads->edges[edge] / faults_edge_capacity_rps(w, edge));
-	result->is_exposed |= load > 1;
-	if (load > 1 && load * ((request->at_ms + w->now_s * w->scenario->drift_ms) % 1000) >= 1000)
-		*result = (struct result){
-			.status = 503, .took_ms = 2, .harm = HARM_CLEAR, .is_exposed = true
-		};
 }
 
 /* ---- clients' requests ---- */
 
-/* The share of the requests in scope that fail. */
-static double fault_harm(const struct world *w, const struct fault *fault)
+double fault_harm(const struct world *w, const struct fault *fault)
 {
 	if (fault->symptom == SYMPTOM_LOSS)
 		return w->loss_harm[fault_number(w, fault)];
-	if (fault->symptom == SYMPTOM_OVERLOAD ||
+	if (fault->symptom == SYMPTOM_OVERLOAD || fault->symptom == SYMPTOM_POISON ||
 	    (fault->symptom == SYMPTOM_SLOW && fault->delay_ms < TOO_SLOW_MS))
 		return 0;
 	return fault->share;
 }
 
-double faults_expected(const struct world *w, const struct network *network, int edge)
+double faults_expected(const struct world *w, const struct network *network, int edge,
+		       enum symptom first)
 {
 	const struct scenario *s = w->scenario;
 	double failing = 0;
@@ -186,7 +184,8 @@ double faults_expected(const struct world *w, const struct network *network, int
 		for (int i = 0; i < w->n_active && !s->routes[k].is_long_poll; i++) {
 			const struct fault *fault = w->active[i];
 
-			if (covers_edge(w, fault, edge) && covers_request(w, fault, network, k))
+			if (fault->symptom >= first && covers_edge(w, fault, edge) &&
+			    fault_covers_request(w, fault, network, k))
 				works *= 1 -
 					 fault_harm(w, fault) * (fault->symptom < SYMPTOM_BLACK_HOLE
 									 ? 1 - s->routes[k].hits
@@ -210,13 +209,52 @@ bool faults_reach(const struct world *w, const struct request *request, int edge
 		const struct fault *fault = w->active[i];
 
 		if (fault->symptom < SYMPTOM_BLACK_HOLE || !covers_edge(w, fault, edge) ||
-		    !covers_request(w, fault, request->network, request->route))
+		    !fault_covers_request(w, fault, request->network, request->route))
 			continue;
 		result->is_exposed = true;
-		if (fault_luck(w, fault, request->dice) < fault_harm(w, fault))
+		if (fault_luck(w, fault, request->attempt_dice) < fault_harm(w, fault))
 			result->harm = HARM_CLEAR;
 	}
 	return result->harm == HARM_NONE;
+}
+
+/* Events for a poll depend on its client, and not on where it waits. */
+static struct result poll_result(const struct world *w, const struct request *request, double pace)
+{
+	const struct scenario *s = w->scenario;
+	double part = dice_unit(request->dice, DICE_POLL) / fmax(s->poll_events, 1e-9);
+	bool is_prompt = part < 1 && s->has_prompt_events;
+
+	if (s->quiet_from_s && request->network && request->network->home == 0) {
+		is_prompt = w->now_s < s->quiet_from_s;
+		part = 1;
+	}
+	if (is_prompt)
+		return (struct result){ .status = 200, .took_ms = (int)(50 * pace) };
+	int took_ms = (int)(s->routes[request->route].usual_ms * fmin(1, part));
+	if (part >= 1 && s->clients_end_polls)
+		return (struct result){ ENDING_GAVE_UP, .took_ms = took_ms };
+	return (struct result){ .status = 200, .took_ms = took_ms };
+}
+
+/* A usual 4xx belongs to the request, and so does every second usual 5xx. */
+static void add_usual_error(const struct route *route, const struct request *request,
+			    struct result *result)
+{
+	bool sticks = dice_u64(request->dice, DICE_STICKS) % 2;
+
+	if (route->errors_5xx > 0 && dice_unit(sticks ? request->dice : request->attempt_dice,
+					       DICE_BACKGROUND) < route->errors_5xx) {
+		if (route->is_grpc)
+			result->grpc_status = GRPC_INTERNAL;
+		else
+			result->status = 500;
+	} else if (1 - dice_unit(request->dice, DICE_BACKGROUND) < route->errors_4xx) {
+		if (route->is_grpc)
+			result->grpc_status = GRPC_NOT_FOUND;
+		else if (!request->is_probe)
+			result->status = 404;
+	}
 }
 
 static struct result usual_result(const struct world *w, const struct request *request, int edge)
@@ -226,29 +264,14 @@ static struct result usual_result(const struct world *w, const struct request *r
 								    : w->scenario->scanner.status,
 					.took_ms = 5 };
 	const struct route *route = &w->scenario->routes[request->route];
-	double luck = dice_unit(request->dice, DICE_BACKGROUND);
 	double pace = 0.6 + 0.8 * dice_unit(request->dice, DICE_TIME);
-	struct result result = { .status = 200, .took_ms = (int)(route->usual_ms * pace) };
+	int usual_ms = route->usual_ms + w->regions[w->members[edge].region].spec->extra_ms;
+	struct result result = { .status = 200, .took_ms = (int)(usual_ms * pace) };
 
-	result.took_ms += (int)(w->regions[w->members[edge].region].spec->extra_ms * pace);
-	if (route->is_long_poll) {
-		double part =
-			dice_unit(request->dice, DICE_POLL) / fmax(w->scenario->poll_events, 1e-9);
-
-		result.took_ms = part < 1 && w->scenario->has_prompt_events
-					 ? (int)(50 * pace)
-					 : (int)(route->usual_ms * fmin(1, part));
-		if (part >= 1 && w->scenario->clients_end_polls)
-			return (struct result){ ENDING_GAVE_UP, .took_ms = result.took_ms };
-	}
-	if (luck < route->errors_5xx && route->is_grpc)
-		result.grpc_status = GRPC_INTERNAL;
-	else if (luck < route->errors_5xx)
-		result.status = 500;
-	else if (1 - luck < route->errors_4xx && route->is_grpc)
-		result.grpc_status = GRPC_NOT_FOUND;
-	else if (1 - luck < route->errors_4xx && !request->is_probe)
-		result.status = 404;
+	if (route->is_long_poll)
+		result = poll_result(w, request, pace);
+	if (result.ending == ENDING_ANSWERED)
+		add_usual_error(route, request, &result);
 	return result;
 }
 
@@ -256,11 +279,9 @@ static void add_delay(const struct world *w, const struct fault *fault,
 		      const struct request *request, struct result *result)
 {
 	double ramp = fmin(1, (w->now_s + 1.0 - fault->start_s) / MAX(fault->ramp_s, 1));
-	int ms = (int)(fault->delay_ms * ramp * (1 + 0.66 * dice_unit(request->dice, DICE_DELAY)));
+	double pace = 1 + 0.66 * dice_unit(request->attempt_dice, DICE_DELAY);
 
-	result->took_ms += ms;
-	if (ms > TOO_SLOW_MS)
-		result->harm = HARM_CLEAR;
+	result->took_ms += (int)(fault->delay_ms * ramp * pace);
 }
 
 static void apply_symptom(const struct world *w, const struct fault *fault,
@@ -288,7 +309,18 @@ static void apply_symptom(const struct world *w, const struct fault *fault,
 	}
 }
 
-struct result faults_serve(const struct world *w, enum policy policy, const struct request *request,
+int faults_timeout_ms(const struct world *w, const struct request *request)
+{
+	if (request->route == ANY)
+		return w->scenario->client_timeout_ms;
+	const struct route *route = &w->scenario->routes[request->route];
+	if (route->is_long_poll)
+		return route->usual_ms + 5000;
+	/* No client gives up on its usual time. */
+	return MAX(w->scenario->client_timeout_ms, 3 * route->usual_ms);
+}
+
+struct result faults_serve(struct world *w, enum policy policy, const struct request *request,
 			   int edge)
 {
 	if (request->is_hit)
@@ -302,25 +334,30 @@ struct result faults_serve(const struct world *w, enum policy policy, const stru
 					.harm = HARM_CLEAR,
 					.is_exposed = true };
 	struct result result = usual_result(w, request, edge);
+	int usual_ms = result.took_ms;
 	for (int i = 0; i < w->n_active && request->route != ANY; i++) {
 		const struct fault *fault = w->active[i];
 
 		if (fault->symptom > SYMPTOM_CUT || !covers_edge(w, fault, edge) ||
-		    !covers_request(w, fault, request->network, request->route))
+		    !fault_covers_request(w, fault, request->network, request->route))
 			continue;
 		result.is_exposed |= fault_harm(w, fault) > 0;
-		if (fault_luck(w, fault, request->dice) < fault->share)
+		if (fault_luck(w, fault, fault->is_sticky ? request->dice : request->attempt_dice) <
+		    fault->share)
 			apply_symptom(w, fault, request, &result);
 	}
-	shed_excess(w, &w->loads[policy], request, edge, &result);
-	int timeout_ms = w->scenario->client_timeout_ms;
-	if (request->route != ANY && w->scenario->routes[request->route].is_long_poll)
-		timeout_ms = w->scenario->routes[request->route].usual_ms + 5000;
-	else if (request->route != ANY) /* no client gives up on its usual time */
-		timeout_ms = MAX(timeout_ms, 3 * w->scenario->routes[request->route].usual_ms);
-	if (result.took_ms > timeout_ms)
-		result = (struct result){ ENDING_GAVE_UP, .took_ms = timeout_ms, .harm = HARM_CLEAR,
-					  .is_exposed = true };
+	origins_serve(w, policy, request, edge, &result);
+	int timeout_ms = faults_timeout_ms(w, request);
+	if (result.took_ms > MIN(timeout_ms, usual_ms + TOO_SLOW_MS)) {
+		result.harm = HARM_CLEAR;
+		result.is_exposed = true;
+	}
+	if (result.took_ms > timeout_ms) {
+		result.ending = ENDING_GAVE_UP;
+		result.took_ms = timeout_ms;
+		result.status = result.grpc_status = 0;
+	}
+	result.usual_ms = usual_ms;
 	return result;
 }
 

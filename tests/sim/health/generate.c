@@ -113,6 +113,20 @@ static void draw_route_shares(struct rng *rng, struct scenario *s)
 	}
 }
 
+/* All other regions have no clients, or each may have none. */
+static void draw_idle_regions(struct rng *rng, struct scenario *s)
+{
+	s->is_active_passive = chance(rng, 0.08);
+	double idle = s->is_active_passive || chance(rng, 0.1) ? 1 : chance(rng, 0.1) ? 0.5 : 0;
+
+	for (int i = 1; i < s->n_regions; i++) {
+		if (!chance(rng, idle))
+			continue;
+		s->regions[i].rps = 0;
+		s->regions[i].n_networks = 0;
+	}
+}
+
 static void draw_regions(struct rng *rng, struct scenario *s)
 {
 	static const int edge_odds[REGION_EDGES] = { 25, 35, 18, 7, 5, 10 };
@@ -132,6 +146,7 @@ static void draw_regions(struct rng *rng, struct scenario *s)
 		r->skew = 1.2 * rng_unit(rng);
 		r->periodic = periodic;
 	}
+	draw_idle_regions(rng, s);
 	if (chance(rng, 0.15))
 		s->regions[between(rng, 0, 1)].extra_ms = between(rng, 300, 1800);
 	s->n_gtms = between(rng, 1, SIM_GTMS);
@@ -156,7 +171,8 @@ static int fit_budget(struct scenario *s, int duration_s)
 		if (cost_per_s(s) * (WARM_S + duration_s + USUAL_TAIL_S) <= MAX_COST)
 			return duration_s;
 		for (int i = 1; i < s->n_regions; i++)
-			s->regions[i].rps = fmax(0.5, s->regions[i].rps / 2);
+			s->regions[i].rps =
+				fmin(s->regions[i].rps, fmax(0.5, s->regions[i].rps / 2));
 	}
 	return MIN(duration_s, MAX(150, (int)(MAX_COST / cost_per_s(s)) - WARM_S - USUAL_TAIL_S));
 }
@@ -171,6 +187,8 @@ static void draw_capacities(struct rng *rng, struct scenario *s)
 		total_rps += s->regions[i].rps;
 	for (struct region_spec *r = s->regions; r < s->regions + s->n_regions; r++) {
 		r->capacity_rps = is_tight ? r->rps * log_uniform(rng, 1.2, 3) : 3 * total_rps;
+		if (is_tight && r->rps <= 0) /* a standby, which may be smaller */
+			r->capacity_rps = s->regions->rps * log_uniform(rng, 0.5, 2);
 		r->reports_capacity =
 			is_configured && r->capacity_rps >= 2 * r->rps + 20 &&
 			(r->n_edges == 1 || r->capacity_rps >= 1.5 * r->n_edges * r->rps);
@@ -181,19 +199,19 @@ static void draw_capacities(struct rng *rng, struct scenario *s)
 
 static void draw_kind(struct rng *rng, struct fault *fault)
 {
-	static const int scope_odds[N_SCOPES] = { 8, 17, 25, 7, 14, 5, 8, 6, 10 };
+	static const int scope_odds[N_SCOPES] = { 8, 16, 25, 7, 13, 5, 10, 6, 10 };
 	/* clang-format off */
 	static const int odds[N_SCOPES][N_SYMPTOMS] = {
-		/*                     5xx 4xx gRPC slow hang cut over stop hole loss full stuck MTU cert */
+		/*                     5xx 4xx gRPC slow hang cut over stop poison hole loss full stuck MTU cert */
 		[SCOPE_NONE]       = { 1 },
-		[SCOPE_EDGE]       = { 6,  3,  3,   4,   3,   3,  2,   3,   3,   3,   3,   1,    1,  1 },
-		[SCOPE_REGION]     = { 6,  3,  3,   4,   3,   3,  5,   3,   3,   3,   1,   0,    1,  1 },
+		[SCOPE_EDGE]       = { 6,  3,  3,   4,   3,   3,  2,   3,   0,     3,   3,   3,   1,    1,  1 },
+		[SCOPE_REGION]     = { 6,  3,  3,   4,   3,   3,  5,   3,   4,     3,   3,   1,   0,    1,  1 },
 		[SCOPE_HOST]       = { 6,  3,  2,   3,   3,   2 },
 		[SCOPE_ROUTE]      = { 6,  3,  2,   3,   3,   2 },
 		[SCOPE_METHOD]     = { 6,  3,  0,   3,   3,   2 },
-		[SCOPE_CLIENTS]    = { 6,  3,  2,   3,   2,   2,  0,   0,   2,   2 },
+		[SCOPE_CLIENTS]    = { 6,  3,  2,   3,   2,   2,  0,   0,   0,     2,   2 },
 		[SCOPE_LINK]       = { [SYMPTOM_BLACK_HOLE] = 1, [SYMPTOM_LOSS] = 2 },
-		[SCOPE_EVERYWHERE] = { 6,  2,  2,   4,   3,   2,  3,   2,   0,   2,   1 },
+		[SCOPE_EVERYWHERE] = { 6,  2,  2,   4,   3,   2,  3,   2,   1,     0,   2,   1 },
 	};
 	/* clang-format on */
 
@@ -209,6 +227,11 @@ static void draw_symptom(struct rng *rng, struct fault *fault)
 	fault->status = statuses[fault->symptom == SYMPTOM_4XX][between(rng, 0, 3)];
 	fault->is_trailers_only = chance(rng, 0.3);
 	fault->is_expired = chance(rng, 0.5);
+	fault->is_sticky = fault->symptom == SYMPTOM_4XX || chance(rng, 0.5);
+	if (fault->symptom != SYMPTOM_CERTIFICATE && chance(rng, 0.12)) {
+		fault->on_s = (int)log_uniform(rng, 2, 61);
+		fault->off_s = (int)log_uniform(rng, 2, 121);
+	}
 	if (fault->symptom == SYMPTOM_SLOW) {
 		fault->delay_ms =
 			chance(rng, 0.1) ? between(rng, 50, 300) : between(rng, 2700, 8000);
@@ -238,6 +261,17 @@ static int draw_route(struct rng *rng, const struct scenario *s, int region, boo
 	return 0;
 }
 
+/* It would keep between a third of the origins down and three times all of them. */
+static struct poison draw_poison(struct rng *rng, const struct scenario *s)
+{
+	struct poison poison = { .down_ms = (int)log_uniform(rng, 2000, 20000) };
+
+	poison.rps = s->n_origins * log_uniform(rng, 0.33, 3) * 1000 / poison.down_ms;
+	poison.blocks = chance(rng, 0.5);
+	poison.has_own_path = chance(rng, 0.7);
+	return poison;
+}
+
 static void draw_place(struct rng *rng, const struct scenario *s, struct fault *fault, int region)
 {
 	int route = draw_route(rng, s, region, fault->symptom == SYMPTOM_GRPC);
@@ -252,6 +286,8 @@ static void draw_place(struct rng *rng, const struct scenario *s, struct fault *
 			 : fault->scope == SCOPE_METHOD ? (int)s->routes[route].method
 							: route;
 	fault->clients = log_uniform(rng, 0.02, 0.6);
+	if (fault->symptom == SYMPTOM_POISON)
+		fault->poison = draw_poison(rng, s);
 	if (fault->scope == SCOPE_LINK) {
 		int gtm_region = s->gtm_regions[between(rng, 0, s->n_gtms - 1)];
 
@@ -299,6 +335,26 @@ static void draw_scanner(struct rng *rng, struct scenario *s)
 	s->scanner.follows_dns = chance(rng, 0.5);
 }
 
+/* Some faults are there before the first probe, and some begin with the first requests. */
+static int draw_start_s(struct rng *rng)
+{
+	if (chance(rng, 0.9))
+		return WARM_S + between(rng, 0, 10);
+	return chance(rng, 0.5) ? 1 : BEGIN_S + between(rng, 0, 5);
+}
+
+static void draw_reactions(struct rng *rng, struct scenario *s)
+{
+	if (chance(rng, 0.4))
+		s->queue_ms = (int)log_uniform(rng, 500, 8000);
+	if (chance(rng, 0.3)) {
+		s->n_retries = between(rng, 1, 3);
+		s->backoff_ms = (int)log_uniform(rng, 50, 2000);
+	}
+	if (s->routes[s->n_routes - 1].is_long_poll && chance(rng, 0.3))
+		s->quiet_from_s = WARM_S + between(rng, -20, 20);
+}
+
 int scenario_drift_ms(uint64_t seed)
 {
 	return seed % 6 ? (int)(20 * pow(25, dice_unit(seed, 1))) : 0;
@@ -317,9 +373,12 @@ void scenario_generate(uint64_t seed, struct scenario *s)
 	bool has_grpc = chance(rng, 0.15) || fault->symptom == SYMPTOM_GRPC;
 	draw_routes(rng, s, has_grpc ? (chance(rng, 0.5) ? 1 : 0.4) : 0);
 	draw_route_shares(rng, s);
+	s->n_origins = between(rng, 2, SIM_ORIGINS);
 	draw_place(rng, s, fault, 0);
-	fault->start_s = WARM_S + between(rng, 0, 10);
-	fault->end_s = fault->start_s + fit_budget(s, (int)log_uniform(rng, 1, MAX_FAULT_S + 1));
+	draw_reactions(rng, s);
+	fault->start_s = draw_start_s(rng);
+	fault->end_s = MAX(fault->start_s, (int)BEGIN_S) +
+		       fit_budget(s, (int)log_uniform(rng, 1, MAX_FAULT_S + 1));
 	draw_capacities(rng, s);
 	draw_overlap(rng, s);
 	if (chance(rng, fault->scope == SCOPE_NONE ? 0.6 : 0.15))

@@ -8,9 +8,10 @@
 
 const char *const scope_names[N_SCOPES] = { "none",   "edge",    "region", "host",      "route",
 					    "method", "clients", "link",   "everywhere" };
-const char *const symptom_names[N_SYMPTOMS] = { "5xx",  "4xx",      "grpc",    "slow",       "hang",
-						"cut",  "overload", "stopped", "black-hole", "loss",
-						"full", "stuck",    "mtu",     "certificate" };
+const char *const symptom_names[N_SYMPTOMS] = { "5xx",    "4xx",        "grpc",       "slow",
+						"hang",   "cut",        "overload",   "stopped",
+						"poison", "black-hole", "loss",       "full",
+						"stuck",  "mtu",        "certificate" };
 
 static void describe_fault(const struct scenario *s, const struct fault *f)
 {
@@ -32,6 +33,14 @@ static void describe_fault(const struct scenario *s, const struct fault *f)
 		printf(", status %u", f->status);
 	if (f->symptom == SYMPTOM_SLOW || f->symptom == SYMPTOM_STOPPED)
 		printf(", delay %d ms, reached in %d s", f->delay_ms, f->ramp_s);
+	if (f->symptom <= SYMPTOM_CUT && f->share < 1)
+		printf(", %s", f->is_sticky ? "on every attempt" : "at random");
+	if (f->symptom == SYMPTOM_POISON)
+		printf(", %.2f rps like route %d%s %s an origin for %d ms", f->poison.rps,
+		       f->subject, f->poison.has_own_path ? " at /export/ID" : "",
+		       f->poison.blocks ? "block" : "crash", f->poison.down_ms);
+	if (f->on_s)
+		printf(", %d s on and %d s off", f->on_s, f->off_s);
 	printf("%s\n", f->kills_gossip ? ", gossip too" : "");
 }
 
@@ -70,7 +79,14 @@ static void describe_scenario(const struct scenario *s)
 	for (int i = 0; i < s->n_gtms; i++)
 		printf(" r%d%s", s->gtm_regions[i],
 		       s->gtm_regions[i] == CONTROL ? " (control)" : "");
-	printf("\n");
+	printf("\n%s%d origins a region, queue %d ms, %d client retries after %d ms; the fault "
+	       "begins "
+	       "in second %d\n",
+	       s->is_active_passive ? "active-passive, " : "", s->n_origins, s->queue_ms,
+	       s->n_retries, s->backoff_ms, s->faults->start_s);
+	if (s->quiet_from_s)
+		printf("r0's polls end at once, and wait from %+d s on\n",
+		       s->quiet_from_s - s->faults->start_s);
 	for (const struct region_spec *r = s->regions; r < s->regions + s->n_regions; r++)
 		printf("r%td: %d edges, %.1f rps (%.0f%% every %d s), %d networks (skew %.1f), "
 		       "capacity %.0f rps%s, always %d ms slower\n",
@@ -92,12 +108,31 @@ static void describe_scenario(const struct scenario *s)
 		       s->event.keeps_disk ? "with" : "without");
 }
 
-static void run(const struct scenario *scenario, uint64_t seed, bool traces)
+/* The cluster as it would be without faults when the clients start. */
+static struct world *rehearse(const struct scenario *scenario, struct scenario *calm)
 {
 	struct world *w = calloc(1, sizeof(*w));
 
 	MUST(w);
+	*calm = *scenario;
+	calm->event.kind = EVENT_NONE;
+	w->scenario = calm;
+	members_start(w);
+	for (; w->now_s < BEGIN_S; w->now_s++)
+		members_step(w);
+	return w;
+}
+
+static void run(const struct scenario *scenario, uint64_t seed, bool traces)
+{
+	struct scenario calm;
+	struct world *rehearsal =
+		scenario->faults->start_s < BEGIN_S ? rehearse(scenario, &calm) : NULL;
+	struct world *w = calloc(1, sizeof(*w));
+
+	MUST(w);
 	w->scenario = scenario;
+	w->rehearsal = rehearsal;
 	w->traces = traces;
 	if (traces)
 		describe_scenario(scenario);
@@ -114,6 +149,9 @@ static void run(const struct scenario *scenario, uint64_t seed, bool traces)
 	traffic_stop(w);
 	members_stop(w);
 	free(w);
+	if (rehearsal)
+		members_stop(rehearsal);
+	free(rehearsal);
 }
 
 static bool switch_off(const char *name)

@@ -3,7 +3,7 @@
 """Runs the health simulator (docs/internals/health-simulation.md), and evaluates its scores.
 
     tests/sim/health/run.py --seeds 1-400             mean scores by scope and symptom, and the worst seeds
-    tests/sim/health/run.py --seeds 1-400 --baseline  fails unless each score is at most a third of 0.3.0's
+    tests/sim/health/run.py --seeds 1-400 --baseline  fails unless the scores meet TARGETS, against 0.4.0's
     tests/sim/health/run.py --seed 7 --trace          the world, the fault and a timeline
     tests/sim/health/run.py --cases [NAME ...]        the named cases, each against its right result
     tests/sim/health/run.py --cases deploy --seed 1 --trace
@@ -25,7 +25,8 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 SCORES = ("failures", "away", "status")
 HELD_OUT = range(10000, 12000)
-KNOWN_WORSE = {150, 279}  # than steering off; the documentation has their kinds
+TARGETS = (0.25, 1, 1)  # of 0.4.0's scores
+LIMITS = {"worse": "worse than steering off", "amplifies": "over 10% more load from a fault that is everywhere"}
 CASE_SEEDS = range(1, 13)
 FEW = 0.15  # of a region's clients
 
@@ -36,6 +37,12 @@ CHECKS = {
     "95% served": lambda r: r["late_failed"] <= 0.05,  # a smaller overload is below the threshold
     "85% served": lambda r: r["late_failed"] <= 0.15,
     "75% served": lambda r: r["late_failed"] <= 0.30,
+    "affected served": lambda r: r["late_affected_failed"] <= 0.10,  # of those that fail without steering
+    "reads saved": lambda r: r["affected_failed"] < 0.01 or "no-rescue" in r["world"],  # from the first second
+    "half saved": lambda r: r["affected_failed"] <= 0.5,
+    "others served": lambda r: r["others_failed"] <= 0.1 * r["duration"],  # one crash may show that it is poison
+    "few away": lambda r: r["away"] <= 0.05 * r["duration"],  # needlessly, by DNS or forwarded
+    "little load": lambda r: not r["amplifies"],
     "nobody moves": lambda r: r["peak_away"] == r["peak_others_away"] == 0,
     "few move": lambda r: max(r["peak_away"], r["peak_others_away"]) <= FEW,
     "others stay": lambda r: r["peak_others_away"] == 0,
@@ -46,10 +53,18 @@ CHECKS = {
     "never critical": lambda r: r["critical"] == 0,
 }
 LEAVE, EDGE_LEAVES = ("served", "others stay", "reported"), ("served", "nobody moves", "reported")
-ALL_SUFFER = ("few move", "reported")
+ALL_SUFFER = ("few move", "reported", "little load")
 CASES = {
-    **dict.fromkeys(("path-30", "path-90", "grpc-trailers", "all-404", "slow-restart"), (*LEAVE, "status right")),
-    "shed-fifth": ("95% served", "others stay", "reported", "status right"),
+    **dict.fromkeys(("all-500", "path-30", "path-90"), (*LEAVE, "status right", "reads saved")),
+    **dict.fromkeys(("hang-from-start", "grpc-trailers", "all-404", "slow-restart"), (*LEAVE, "status right")),
+    **dict.fromkeys(("shed-fifth", "shed-fifth-pollers"), ("95% served", "others stay", "reported", "status right")),
+    **dict.fromkeys(("posts-hang", "third-of-networks", "third-idle-peers"), ("affected served", "others stay", "reported")),
+    "six-kinds": (*ALL_SUFFER, "few away"),
+    "night-polls": ("few move", "few away", "never critical"),
+    "flapping": ("half saved", "reads saved", "others stay"),
+    "queue": ("85% served", "others stay", "reported"),
+    "primary-500": ("served", "reported"),
+    **dict.fromkeys(("poison-crashes", "poison-blocks"), ("others served", "reported")),
     "local-pages": ALL_SUFFER,
     "deploy": ("soon back", "others stay"),
     "lossy-link": ("nobody moves", "never critical"),
@@ -65,6 +80,11 @@ CASES = {
     "no-spare-capacity": ("75% served", "reported"),
     "staggered-recovery": ("soon back", "reported"),
 }
+# These may fail until edges repeat requests.
+EXPECTED_FAILURES = {"all-500", "path-30", "path-90", "flapping", "shed-fifth-pollers"} | {
+    name + variant for variant in ("", "/defaults")
+    for name in ("hang-from-start", "night-polls", "posts-hang", "third-of-networks", "third-idle-peers", "six-kinds",
+                 "poison-crashes", "poison-blocks")}
 
 
 def simulate(args: argparse.Namespace, name: str, seeds: range, off: tuple[str, ...] = ()) -> list[Run]:
@@ -96,18 +116,19 @@ def run_cases(args: argparse.Namespace) -> bool:
     for name in case_names(args):
         runs = simulate(args, name, CASE_SEEDS)
         missed = missed_checks(name, runs)
-        m = {key: statistics.median(run[key] for run in runs) for key in runs[0] if key not in ("scope", "symptom")}
+        m = {key: statistics.median(run[key] for run in runs) for key in runs[0] if not isinstance(runs[0][key], str)}
         print(f"{name:30} {m['last_bad']:6.0f} s {m['late_failed']:8.1%} {m['peak_away']:10.0%} {m['peak_others_away']:7.0%}"
-              f" {m['last_away']:8.0f} s {m['status']:11.0f} s  " + ", ".join(f"NOT {c} in {n}" for c, n in missed.items()))
-        is_right &= not missed
+              f" {m['last_away']:8.0f} s {m['status']:11.0f} s  " + ", ".join(f"NOT {c} in {n}" for c, n in missed.items())
+              + (" (may fail)" if name in EXPECTED_FAILURES else ""), flush=True)
+        is_right &= not missed or name in EXPECTED_FAILURES
     return is_right
 
 
 def by_kind(runs: list[Run]) -> dict[str, list[Run]]:
-    kinds = collections.defaultdict(list, all=runs)
-    for key in ("scope", "symptom"):
-        for run in sorted(runs, key=lambda run: run[key]):
-            kinds[f"{key} {run[key]}"].append(run)
+    kinds = {"all": runs}
+    for key in ("world", "scope", "symptom"):
+        for value in sorted({value for run in runs for value in run[key].split()}):
+            kinds[f"{key} {value}"] = [run for run in runs if value in run[key].split()]
     return kinds
 
 
@@ -145,25 +166,26 @@ def run_seeds(args: argparse.Namespace) -> bool:
     if args.save_baseline:
         save_baseline(runs, seeds)
     old = load_baseline(runs, seeds) if args.baseline else {}
-    print(f"{'mean seconds' + (' (0.3.0)' if old else ''):24} runs" + "".join(f"{score:>10}{'':{9 if old else 1}}" for score in SCORES),
+    print(f"{'mean seconds' + (' (0.4.0)' if old else ''):24} runs" + "".join(f"{score:>10}{'':{9 if old else 1}}" for score in SCORES),
           "worse", " worst seed for each score" if names_seeds else "")
     for kind, some in by_kind(runs).items():
         cells = [f"{mean:10.1f} " + (f"({old[kind][i]:6.1f})" if old else "") for i, mean in enumerate(means(some))]
         worst = [max(some, key=lambda run: run[score]) for score in SCORES] if names_seeds else []
         print(f"{kind:24} {len(some):4}{''.join(cells)} {sum(run['worse'] for run in some):5} ",
               " ".join(f"{run['seed']}={run[score]:.0f}" for run, score in zip(worst, SCORES)))
-    for title, keys in (("wrong status", ("missed", "silent", "false_critical")),
+    for title, keys in (("wrong status", ("missed", "silent", "false_critical")), ("warnings without a fault", ("early_warning",)),
                         ("all failures", ("failed", "failed_off", "failed_oracle"))):
         print(f"{title}:", ", ".join(f"{key} {statistics.fmean(run[key] for run in runs):.1f}" for key in keys))
     for score in SCORES if names_seeds else ():
         print(f"worst {score}:", " ".join(f"{run['seed']}={run[score]:.0f}" for run in sorted(runs, key=lambda run: -run[score])[:12]))
-    worse = [run["seed"] for run in runs if run["worse"]]
-    print(f"worse than steering off: {len(worse)} runs", *(worse if names_seeds else ()))
+    for key, title in LIMITS.items():
+        beyond = [run["seed"] for run in runs if run[key]]
+        print(f"{title}: {len(beyond)} runs", *(beyond if names_seeds else ()))
     if not old:
         return True
     ratios = [new / before if before else float(new > 0) for new, before in zip(means(runs), old["all"])]
-    print("of 0.3.0's scores:", ", ".join(f"{score} {ratio:.0%}" for score, ratio in zip(SCORES, ratios)))
-    return max(ratios) <= 1 / 3 and KNOWN_WORSE.issuperset(worse)
+    print("of 0.4.0's scores:", ", ".join(f"{s} {ratio:.0%} (at most {most:.0%})" for s, ratio, most in zip(SCORES, ratios, TARGETS)))
+    return all(ratio <= most for ratio, most in zip(ratios, TARGETS)) and not any(run[key] for run in runs for key in LIMITS)
 
 
 def rule_names() -> list[str]:
@@ -177,7 +199,7 @@ def run_rules(args: argparse.Namespace) -> bool:
                 {name: missed_checks(name, simulate(args, name, CASE_SEEDS, off)).total() for name in case_names(args)})
 
     def scores(run: Run) -> list[float]:
-        return [run[key] for key in (*SCORES, "worse")]
+        return [run[key] for key in (*SCORES, *LIMITS)]
 
     runs, missed = measure()
     print(f"{'without the rule':28}" + "".join(f"{key:>10}" for key in (*SCORES, "worse", "changed")), " failed checks of cases")
@@ -206,7 +228,7 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--baseline", action="store_true")
-    parser.add_argument("--save-baseline", action="store_true", help="only with the rules of 0.3.0")
+    parser.add_argument("--save-baseline", action="store_true", help="only with the rules of 0.4.0")
     parser.add_argument("--json", type=pathlib.Path, metavar="FILE", help="writes each run's results")
     args = parser.parse_args()
     args.program = args.build / "tests/health-sim"

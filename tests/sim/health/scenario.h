@@ -17,10 +17,12 @@ enum {
 	SIM_MEMBERS = SIM_EDGES + SIM_GTMS,
 	SIM_ROUTES = 12,
 	SIM_FAULTS = 2,
+	SIM_ORIGINS = 6,       /* of a region */
 	SIM_SCANNERS = 40,     /* networks */
 	CONTROL = SIM_REGIONS, /* the region of a GTM that has no edge beside it */
 	ANY = -1,
 	DRAWN_PER_EDGE = 128, /* requests a second; above that, one stands for several */
+	BEGIN_S = 10,         /* clients start, after the cluster has formed */
 	WARM_S = 120,
 };
 
@@ -46,6 +48,7 @@ enum symptom {
 	SYMPTOM_CUT,
 	SYMPTOM_OVERLOAD,
 	SYMPTOM_STOPPED, /* origins, which health checks see */
+	SYMPTOM_POISON,  /* the region's clients send it, and it strikes wherever it is served */
 	/* From here on, the edge never sees the request. */
 	SYMPTOM_BLACK_HOLE,
 	SYMPTOM_LOSS,
@@ -60,14 +63,22 @@ struct fault {
 	enum scope scope;
 	enum symptom symptom;
 	int start_s, end_s;
-	int region, edge;  /* the place; `edge` counts within the region; either may be ANY */
-	int subject;       /* the host, route or method; for a link, the other region */
-	double clients;    /* SCOPE_CLIENTS: the share of the networks */
-	double share;      /* of the requests in scope, of the packets, or of the usual load */
-	unsigned status;   /* HTTP */
-	int delay_ms;      /* the least added time, or the time to find origins unreachable */
-	int ramp_s;        /* until the delay is reached */
-	int stagger_s;     /* between the recoveries of regions */
+	int region, edge; /* the place; `edge` counts within the region; either may be ANY */
+	int subject;      /* the host, route or method; for a link, the other region */
+	double clients;   /* SCOPE_CLIENTS: the share of the networks */
+	double share;     /* of the requests in scope, of the packets, or of the usual load */
+	unsigned status;  /* HTTP */
+	int delay_ms;     /* the least added time, or the time to find origins unreachable */
+	int ramp_s;       /* until the delay is reached */
+	int stagger_s;    /* between the recoveries of regions */
+	int on_s, off_s;  /* it flaps; 0: it does not */
+	bool is_sticky;   /* a share below 1 selects requests, which fail on every attempt */
+	struct poison {
+		double rps;
+		int down_ms; /* of the origin that gets such a request */
+		bool blocks; /* the origin accepts requests meanwhile; otherwise it has crashed */
+		bool has_own_path; /* otherwise it looks like the route `subject` */
+	} poison;
 	bool kills_gossip; /* a black hole */
 	bool is_trailers_only, is_expired;
 };
@@ -87,7 +98,7 @@ struct route {
 
 struct region_spec {
 	int n_edges, n_networks;
-	double rps, skew;          /* the i-th network has the weight i^-skew */
+	double rps, skew;          /* 0 rps: idle. The i-th network has the weight i^-skew */
 	double periodic;           /* the share of requests that pollers send */
 	double routes[SIM_ROUTES]; /* shares */
 	double capacity_rps;       /* of its origins */
@@ -134,9 +145,22 @@ struct scenario {
 	double overstayers; /* the share of networks whose resolver ignores the TTL */
 	int drift_ms;       /* each second, of the pollers' clocks against the origins' */
 	double poll_events; /* the share of long polls that an event ends early */
+	int quiet_from_s; /* the first region's polls end at once until then, and later get no event
+			   */
+	int n_origins;    /* of each region */
+	int queue_ms;     /* overloaded origins refuse requests once the wait is this long */
+	int n_retries, backoff_ms; /* of a client whose request has failed */
+	bool is_active_passive;    /* only the first region has clients */
 	bool has_rescue, clients_end_polls, has_prompt_events;
 	enum http_probe_kind probe;
 };
+
+static inline int scenario_end_s(const struct scenario *s)
+{
+	int first_s = s->faults[0].end_s, last_s = s->faults[s->n_faults - 1].end_s;
+
+	return first_s > last_s ? first_s : last_s;
+}
 
 /* How far pollers drift against an origin that sheds load. One in six does not. */
 int scenario_drift_ms(uint64_t seed);

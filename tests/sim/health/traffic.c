@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * traffic: clients, their resolvers, and the path of a request through one or two edges. Arrivals
- * depend only on the seed.
+ * traffic: clients, their resolvers, and the requests that they send. Arrivals depend only on the
+ * seed.
  */
 #include "tests/sim/health/world.h"
 
-enum { RESCUE_RTT_MS = 80, SCANNER_NETWORKS_FROM = 60000 };
-enum { DICE_NETWORK, DICE_ROUTE, DICE_PATH, DICE_AT, DICE_HIT, DICE_TARGET, DICE_EXCESS };
-enum { STREAM_NETWORKS = 1000, STREAM_ARRIVALS = 2000, STREAM_POLLS = 3000, STREAM_SCANS = 4000 };
-
-struct pending {
-	struct request request;
-	int edge, end_s;
-	unsigned generation;
-	bool is_check; /* the next event is edge_health_waiting() */
+enum { SCANNER_NETWORKS_FROM = 60000, AFTERMATH_S = 120 };
+enum { DICE_NETWORK, DICE_ROUTE, DICE_PATH, DICE_AT, DICE_HIT };
+enum {
+	STREAM_NETWORKS = 1000,
+	STREAM_ARRIVALS = 2000,
+	STREAM_POLLS = 3000,
+	STREAM_SCANS = 4000,
+	STREAM_POISON = 5000,
 };
 
 /* ---- networks ---- */
@@ -61,8 +60,8 @@ static void make_networks(struct world *w, int home)
 	double sum = 0, weight = region_weight(spec);
 
 	region->n_pollers = (int)(spec->rps * spec->periodic / weight * period_s);
-	region->networks = calloc((size_t)n, sizeof(*region->networks));
-	region->cumulative = calloc((size_t)n, sizeof(double));
+	region->networks = calloc((size_t)n + 1, sizeof(*region->networks));
+	region->cumulative = calloc((size_t)n + 1, sizeof(double));
 	region->pollers = calloc((size_t)region->n_pollers + 1, sizeof(int));
 	MUST(region->networks && region->cumulative && region->pollers);
 	for (int i = 0; i < n; i++)
@@ -80,8 +79,10 @@ static void make_networks(struct world *w, int home)
 		region->networks[region->pollers[i]].rps += weight / period_s;
 	}
 	sum = 0;
-	for (int k = 0; k < w->scenario->n_routes; k++)
+	for (int k = 0; k < w->scenario->n_routes; k++) {
 		region->route_cumulative[k] = sum += spec->routes[k];
+		region->miss_share += spec->routes[k] * (1 - w->scenario->routes[k].hits);
+	}
 }
 
 void traffic_start(struct world *w)
@@ -91,8 +92,7 @@ void traffic_start(struct world *w)
 	for (int i = 0; i < w->scenario->scanner.n_networks; i++)
 		w->scanners[i] =
 			new_network(w, w->scenario->scanner.region, SCANNER_NETWORKS_FROM + i);
-	for (size_t i = 0; i < WHEEL_S; i++)
-		buf_init(&w->wheel[i], SIZE_MAX / 2);
+	exchanges_start(w);
 }
 
 void traffic_stop(struct world *w)
@@ -102,9 +102,10 @@ void traffic_stop(struct world *w)
 		free(w->regions[i].cumulative);
 		free(w->regions[i].pollers);
 	}
-	for (size_t i = 0; i < WHEEL_S; i++)
-		buf_fini(&w->wheel[i]);
+	exchanges_stop(w);
 }
+
+/* ---- DNS ---- */
 
 /* A resolver asks again as soon as its answer expires, and keeps it if no GTM has one. */
 static void resolve(struct world *w, struct network *network)
@@ -113,190 +114,68 @@ static void resolve(struct world *w, struct network *network)
 
 	network->expires_s = w->now_s + ttl_s * network->overstay;
 	if (edge != ANY)
-		network->edge = edge;
-	if (w->now_s > BEGIN_S)
-		return;
-	MUST(edge != ANY && w->members[edge].region == network->home);
-	network->usual_edge = network->oracle_edge = edge;
-	network->expires_s -=
-		(int)(dice_u64(network->dice, 2) % (uint64_t)(ttl_s * network->overstay));
+		network->edges[STEERED] = edge;
 }
 
-void traffic_sum_loads(struct world *w, enum policy policy)
+/* Without steering, a network keeps the answer of a cluster that has no fault. */
+static void resolve_first(struct world *w, struct network *network)
 {
-	struct loads *loads = &w->loads[policy];
+	int ttl_s, edge = cluster_resolve(w->rehearsal ?: w, network, &ttl_s);
+	int kept_s = w->scenario->ttl_s * network->overstay;
 
-	*loads = (struct loads){ 0 };
+	MUST(edge != ANY &&
+	     w->members[edge].region == (w->scenario->is_active_passive ? 0 : network->home));
+	for (size_t i = 0; i < N_POLICIES; i++)
+		network->edges[i] = edge;
+	network->planned_edge = edge;
+	resolve(w, network);
+	network->expires_s = network->oracle_expires_s =
+		w->now_s + kept_s - (int)(dice_u64(network->dice, 2) % (uint64_t)kept_s);
+}
+
+static void start_clients(struct world *w)
+{
 	for (struct region *r = w->regions; r < w->regions + w->scenario->n_regions; r++) {
-		for (const struct network *n = r->networks; n < r->networks + r->spec->n_networks;
-		     n++)
-			loads->edges[policy == STEERED  ? n->edge
-				     : policy == ORACLE ? n->oracle_edge
-							: n->usual_edge] += n->rps;
+		for (struct network *n = r->networks; n < r->networks + r->spec->n_networks; n++) {
+			resolve_first(w, n);
+			w->loads[UNSTEERED].arriving[n->edges[UNSTEERED]] += n->rps;
+		}
 	}
-	for (int i = 0; i < w->n_edges; i++) {
-		if (policy == STEERED)
-			loads->edges[i] = fmax(0, loads->edges[i] + w->members[i].forwarded_rps);
-		loads->regions[w->members[i].region] += loads->edges[i];
+	for (int i = 0; i < w->scenario->scanner.n_networks; i++)
+		resolve_first(w, &w->scanners[i]);
+}
+
+static void resolve_region(struct world *w, struct region *r)
+{
+	double away = 0, all = 0;
+
+	for (struct network *n = r->networks; n < r->networks + r->spec->n_networks; n++) {
+		if (n->expires_s <= w->now_s)
+			resolve(w, n);
+		if (n->oracle_expires_s <= w->now_s || w->now_s == BEGIN_S)
+			n->edges[ORACLE] = n->planned_edge;
+		if (n->oracle_expires_s <= w->now_s)
+			n->oracle_expires_s += w->scenario->ttl_s * n->overstay;
+		w->loads[STEERED].arriving[n->edges[STEERED]] += n->rps;
+		w->loads[ORACLE].arriving[n->edges[ORACLE]] += n->rps;
+		if (n->overstay > 1)
+			continue;
+		all += n->rps;
+		away += w->members[n->edges[STEERED]].region != n->home ? n->rps : 0;
 	}
+	r->away = all > 0 ? away / all : 0;
 }
 
 static void resolve_all(struct world *w)
 {
-	for (struct region *r = w->regions; r < w->regions + w->scenario->n_regions; r++) {
-		double away = 0, all = 0;
-
-		for (struct network *n = r->networks; n < r->networks + r->spec->n_networks; n++) {
-			if (n->expires_s <= w->now_s)
-				resolve(w, n);
-			if (n->overstay > 1)
-				continue;
-			all += n->rps;
-			away += w->members[n->edge].region != n->home ? n->rps : 0;
-		}
-		r->away = all > 0 ? away / all : 0;
-		r->rescued = 0;
-		memset(r->sent, 0, sizeof(r->sent));
-	}
+	memset(w->loads[STEERED].arriving, 0, sizeof(w->loads->arriving));
+	memset(w->loads[ORACLE].arriving, 0, sizeof(w->loads->arriving));
+	for (int i = 0; i < w->scenario->n_regions; i++)
+		resolve_region(w, &w->regions[i]);
 	for (int i = 0; i < w->scenario->scanner.n_networks; i++) {
-		if (w->scanners[i].expires_s <= w->now_s &&
-		    (w->scenario->scanner.follows_dns || w->now_s == BEGIN_S))
+		if (w->scanners[i].expires_s <= w->now_s && w->scenario->scanner.follows_dns)
 			resolve(w, &w->scanners[i]);
 	}
-}
-
-/* ---- an edge's events ---- */
-
-static void postpone(struct world *w, const struct pending *pending, int until_s)
-{
-	MUST(until_s - w->now_s < WHEEL_S);
-	buf_add(&w->wheel[until_s % WHEEL_S], span_of(pending, sizeof(*pending)));
-}
-
-static void deliver(struct world *w, int number, struct request *request)
-{
-	struct member *edge = &w->members[number];
-	int check_ms = edge_health_begin(edge, request), took_ms = request->result.took_ms;
-	int end_s = w->now_s + (request->at_ms + took_ms) / 1000;
-	int check_s = check_ms < took_ms ? w->now_s + (request->at_ms + check_ms) / 1000 : ANY;
-
-	if (check_s == w->now_s)
-		edge_health_waiting(edge, request);
-	if (end_s == w->now_s)
-		edge_health_end(edge, request);
-	else
-		postpone(w,
-			 &(struct pending){ *request, number, end_s, edge->generation,
-					    check_s > w->now_s },
-			 check_s > w->now_s ? check_s : end_s);
-}
-
-static void deliver_due(struct world *w)
-{
-	struct buf *due = &w->wheel[w->now_s % WHEEL_S];
-
-	MUST(!due->failed);
-	for (size_t i = 0; i < due->len / sizeof(struct pending); i++) {
-		struct pending *pending = (struct pending *)(void *)due->at + i;
-		struct member *edge = &w->members[pending->edge];
-
-		if (edge->generation != pending->generation)
-			continue;
-		if (pending->is_check)
-			edge_health_waiting(edge, &pending->request);
-		pending->is_check = false;
-		if (pending->end_s == w->now_s)
-			edge_health_end(edge, &pending->request);
-		else
-			postpone(w, pending, pending->end_s);
-	}
-	buf_reset(due);
-}
-
-/* ---- rescue ---- */
-
-static double configured_rps(const struct world *w, int edge)
-{
-	const struct region_spec *spec = w->regions[w->members[edge].region].spec;
-
-	return spec->reports_capacity ? spec->capacity_rps / spec->n_edges : INFINITY;
-}
-
-/* Tries two edges of a region. An edge that declines costs no time here. */
-static int find_taker(struct world *w, int from, int region, const struct request *request)
-{
-	int n = w->regions[region].spec->n_edges, n_tried = 0;
-	int first = (int)(dice_u64(request->dice, DICE_TARGET) % (uint64_t)n);
-
-	if (faults_cut_link(w, w->members[from].region, region))
-		return ANY;
-	for (int i = 0; i < n && n_tried < 2; i++) {
-		int to = w->regions[region].first_edge + (first + i) % n;
-
-		if (to == from || w->members[to].dead_for_s || w->members[to].origins_are_down)
-			continue;
-		n_tried++;
-		if (!fault_at(w, to, SYMPTOM_STOPPED) && !fault_at(w, to, SYMPTOM_FULL) &&
-		    w->loads[STEERED].edges[to] < configured_rps(w, to) &&
-		    edge_health_accepts(w, &w->members[to], request))
-			return to;
-	}
-	return ANY;
-}
-
-static int find_target(struct world *w, int from, const struct request *request,
-		       enum forwarding how)
-{
-	struct region *region = &w->regions[w->members[from].region];
-	int to = how == FORWARD_TO_NEIGHBOUR ? find_taker(w, from, w->members[from].region, request)
-					     : ANY;
-
-	for (size_t i = 0; to == ANY && i < region->row.n_targets; i++) {
-		if (region->sent[i] >= region->row.targets[i].spare_rps)
-			continue;
-		to = find_taker(w, from, region->targets[i], request);
-		region->sent[i] += to != ANY ? request->weight : 0;
-	}
-	return to;
-}
-
-/* Sets the request's result, and returns the edge that served it. */
-static int serve(struct world *w, int edge, struct request *request)
-{
-	struct member *member = &w->members[edge];
-	const struct result local = request->result;
-	enum forwarding how = FORWARD_NOT;
-	int to = ANY;
-
-	if (w->scenario->has_rescue) {
-		double load = w->loads[STEERED].edges[edge] - member->forwarded_rps;
-
-		how = edge_health_forwards(w, member, request);
-		if (!how && !request->is_hit && load > configured_rps(w, edge) &&
-		    dice_unit(request->dice, DICE_EXCESS) * load > configured_rps(w, edge))
-			how = FORWARD_ABROAD;
-		if (how || local.has_no_origin)
-			to = find_target(w, edge, request, how);
-	}
-	if (to == ANY) {
-		deliver(w, edge, request);
-		return edge;
-	}
-	struct request forwarded = *request;
-	forwarded.rescue = RESCUE_IN;
-	memset(forwarded.note, 0, sizeof(forwarded.note));
-	forwarded.result = faults_serve(w, STEERED, request, to);
-	deliver(w, to, &forwarded);
-	request->rescue = how ? RESCUE_OUT : RESCUE_AFTER_FAILURE;
-	request->local_ms = how ? 0 : local.took_ms;
-	request->result = forwarded.result;
-	request->result.took_ms += request->local_ms + RESCUE_RTT_MS;
-	deliver(w, edge, request);
-	if (request->route != ANY) {
-		member->forwarded -= request->weight;
-		w->members[to].forwarded += request->weight;
-	}
-	return to;
 }
 
 /* ---- requests ---- */
@@ -322,6 +201,7 @@ static void set_route(const struct world *w, struct request *request, int number
 	request->route = number;
 	request->host = hosts[route->host];
 	request->method = methods[number == ANY ? METHOD_GET : route->method];
+	request->is_safe = number == ANY || route->method == METHOD_GET;
 	if (number == ANY)
 		return;
 	request->is_grpc = route->is_grpc;
@@ -329,45 +209,24 @@ static void set_route(const struct world *w, struct request *request, int number
 	set_path(request, route->path, route->style, (uint64_t)(rank * rank * rank * rank * 1e5));
 }
 
-static bool result_at(const struct world *w, enum policy policy, const struct request *request,
-		      int edge, struct result *result)
+static struct request new_request(const struct network *network, uint64_t dice)
 {
-	if (!faults_reach(w, request, edge, result))
-		return false;
-	bool is_exposed = result->is_exposed;
-	*result = faults_serve(w, policy, request, edge);
-	result->is_exposed |= is_exposed;
-	return true;
+	return (struct request){ .ip = network->ip,
+				 .weight = 1,
+				 .dice = dice,
+				 .attempt_dice = dice,
+				 .network = network };
 }
 
 static void send_request(struct world *w, const struct network *network, uint64_t dice, int at_ms)
 {
-	struct region *home = &w->regions[network->home];
-	struct request request = { .ip = network->ip,
-				   .weight = (float)region_weight(home->spec),
-				   .dice = dice,
-				   .at_ms = at_ms,
-				   .network = network };
-	struct result results[N_POLICIES] = { 0 };
+	const struct region *home = &w->regions[network->home];
+	struct request request = new_request(network, dice);
 
+	request.weight = (float)region_weight(home->spec);
 	set_route(w, &request,
 		  pick(home->route_cumulative, w->scenario->n_routes, dice_unit(dice, DICE_ROUTE)));
-	if (result_at(w, STEERED, &request, network->edge, &request.result)) {
-		enum harm local_harm = request.result.harm;
-		int served_by = w->members[serve(w, network->edge, &request)].region;
-		bool has_helped = local_harm && !request.result.harm;
-
-		if (served_by != network->home && network->overstay == 1 && !has_helped &&
-		    w->members[network->edge].region == network->home)
-			home->rescued += request.weight / home->spec->rps;
-	}
-	results[STEERED] = request.result;
-	if (w->n_active) { /* otherwise nothing fails under these */
-		result_at(w, UNSTEERED, &request, network->usual_edge, &results[UNSTEERED]);
-		result_at(w, ORACLE, &request, network->oracle_edge, &results[ORACLE]);
-	}
-	if (!w->scenario->routes[request.route].is_long_poll)
-		score_request(w, &request, results);
+	exchanges_add(w, &request, at_ms);
 }
 
 /* A Poisson process: advances `*at_s` to the next arrival, and returns false after the second. */
@@ -400,7 +259,7 @@ static void send_region(struct world *w, int home)
 		if (at_s >= 1)
 			break;
 		send_request(w, &region->networks[region->pollers[poller]],
-			     dice_u64(polls, region->n_polls++), (int)(at_s * 1000));
+			     dice_u64(polls, region->n_polls++), (int)(fmax(0, at_s) * 1000));
 	}
 }
 
@@ -414,56 +273,83 @@ static void send_scans(struct world *w)
 	for (uint64_t k = 0; next_arrival(dice = dice_u64(stream, k), scanner->rps, &at_s); k++) {
 		const struct network *network =
 			&w->scanners[dice_u64(dice, DICE_NETWORK) % (uint64_t)scanner->n_networks];
-		struct request request = { .ip = network->ip,
-					   .weight = 1,
-					   .dice = dice,
-					   .at_ms = (int)(at_s * 1000),
-					   .network = network };
+		struct request request = new_request(network, dice);
 
 		set_route(w, &request, ANY);
 		set_path(&request, "/", PATH_NAMED,
 			 dice_u64(dice, DICE_PATH) % (uint64_t)(scanner->n_paths ?: 100000));
-		if (result_at(w, STEERED, &request, network->edge, &request.result))
-			(void)serve(w, network->edge, &request);
+		exchanges_add(w, &request, (int)(at_s * 1000));
+	}
+}
+
+/* It comes from the region's largest network, among that network's other requests. */
+static void send_poison(struct world *w, const struct fault *fault, int home)
+{
+	uint64_t stream = STREAM_POISON + 100 * (uint64_t)(fault - w->scenario->faults), dice;
+	double at_s = 0;
+
+	if (!w->regions[home].spec->n_networks || (fault->region != ANY && fault->region != home))
+		return;
+	stream = dice_u64(dice_u64(w->scenario->seed, stream + (uint64_t)home), (uint64_t)w->now_s);
+	for (uint64_t k = 0; next_arrival(dice = dice_u64(stream, k), fault->poison.rps, &at_s);
+	     k++) {
+		struct request request = new_request(w->regions[home].networks, dice);
+
+		set_route(w, &request, fault->subject);
+		if (fault->poison.has_own_path)
+			set_path(&request, "/export/", PATH_NUMBERED, dice_u64(dice, DICE_PATH));
+		request.is_hit = false;
+		request.poison = fault;
+		exchanges_add(w, &request, (int)(at_s * 1000));
 	}
 }
 
 struct result traffic_probe(struct world *w, int edge, int timeout_ms, uint64_t dice)
 {
-	struct request request = { .is_probe = true,
-				   .weight = 1,
-				   .dice = dice,
-				   .at_ms = (int)(dice_u64(dice, DICE_AT) % 1000) };
+	struct request request = { .is_probe = true, .dice = dice, .attempt_dice = dice };
+	int now_ms = w->now_ms;
 
-	set_path(&request, "/health", PATH_FIXED, 0);
 	set_route(w, &request, w->scenario->probe == PROBE_FIRST_ROUTE ? 0 : ANY);
 	request.is_hit = false;
-	request.result = faults_serve(w, STEERED, &request, edge);
-	if (request.result.took_ms > timeout_ms)
-		request.result = (struct result){ ENDING_GAVE_UP, .took_ms = timeout_ms };
-	deliver(w, edge, &request);
-	return request.result;
+	w->now_ms = w->now_s * 1000 + (int)(dice_u64(dice, DICE_AT) % 1000);
+	struct result result = faults_serve(w, STEERED, &request, edge);
+	w->now_ms = now_ms;
+	if (result.took_ms > timeout_ms)
+		return (struct result){ ENDING_GAVE_UP, .took_ms = timeout_ms };
+	return result;
+}
+
+bool traffic_needs_all_policies(const struct world *w)
+{
+	const struct scenario *s = w->scenario;
+
+	return s->faults->scope != SCOPE_NONE && w->now_s >= s->faults->start_s &&
+	       w->now_s < scenario_end_s(s) + AFTERMATH_S;
 }
 
 void traffic_step(struct world *w)
 {
 	bool has_changed = faults_step(w);
 
-	deliver_due(w);
+	w->now_ms = w->now_s * 1000;
 	if (w->now_s < BEGIN_S)
 		return;
-	resolve_all(w);
-	for (struct member *edge = w->members; edge < w->members + w->n_edges; edge++) {
-		edge->forwarded_rps = (edge->forwarded_rps + edge->forwarded) / 2;
-		edge->forwarded = 0;
-	}
-	traffic_sum_loads(w, STEERED);
-	if (has_changed) {
-		traffic_sum_loads(w, UNSTEERED);
+	if (w->now_s == BEGIN_S)
+		start_clients(w);
+	if (has_changed || (w->now_s == BEGIN_S && w->has_fault))
 		oracle_plan(w);
-	}
-	for (int i = 0; i < w->scenario->n_regions; i++)
+	resolve_all(w);
+	for (enum policy policy = 0; policy < N_POLICIES; policy++)
+		origins_step(w, policy);
+	oracle_step(w);
+	for (int i = 0; i < w->scenario->n_regions; i++) {
 		send_region(w, i);
+		for (int k = 0; k < w->n_active; k++) {
+			if (w->active[k]->symptom == SYMPTOM_POISON)
+				send_poison(w, w->active[k], i);
+		}
+	}
 	if (w->scenario->scanner.rps > 0 && w->now_s >= w->scenario->scanner.start_s)
 		send_scans(w);
+	exchanges_step(w);
 }
