@@ -17,7 +17,7 @@ import dns.message
 import dns.query
 import pytest
 
-from cluster import ROOT, WWW, ZONE_NAME, Cluster
+from cluster import ROOT, WWW, ZONE, ZONE_NAME, Cluster
 from veth import inside, ip, open_namespace
 from wait import until
 
@@ -64,6 +64,7 @@ class Anycast(Cluster):
             config["cluster"]["listen"] = f"{address}:{self.ports.gossip}"
             config["regions"][0]["addresses"] = [f"{EDGE}/32"]
             config["dns"] |= {"listen": ["0.0.0.0:53", "[::]:53"], "nsid": name}
+        (folder / "zone").write_text(ZONE.format(gtm_1=ANYCAST, gtm_2=ANYCAST))
 
     def _seeds(self) -> list[str]:
         return list(GTMS.values())
