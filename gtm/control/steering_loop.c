@@ -109,7 +109,6 @@ static void confirm_view(struct gtm_control *control)
 void gtm_steer(struct gtm_control *control)
 {
 	struct target_set *targets = gtm_targets_served(control->targets);
-	const struct endpoint_drains drains = planner_decision(control->planner)->drains;
 
 	/* A new address of a failed host name must be left out of the first table that has it. */
 	if (targets != planner_decision(control->planner)->targets)
@@ -120,10 +119,6 @@ void gtm_steer(struct gtm_control *control)
 	if (r == PLANNER_CHANGED) {
 		control->is_steering_sound = false;
 		update_decision_metrics(control);
-		steering_files_save_holds();
-		if (memcmp(&drains, &planner_decision(control->planner)->drains, sizeof(drains)) !=
-		    0)
-			gtm_probes_schedule(control);
 	}
 	if (control->daemon.view && memcmp(control->daemon.view->secrets, control->data->secrets,
 					   sizeof(control->data->secrets)) != 0)

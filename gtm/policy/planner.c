@@ -106,7 +106,6 @@ static void inherit_service(struct planner_service *service, const struct planne
 			planner_catch_up(from, index, site);
 			*service->spill.sites[i] = *spill.sites[was[i]];
 		}
-		site->health.probe_failed_at = from->errors_at; /* the reload loses the votes */
 	}
 	if (service->conf->has_only_endpoints)
 		return;
@@ -204,7 +203,6 @@ void planner_free(struct planner *planner)
 	nested_health_fini(&planner->trees);
 	free(planner->is_settled);
 	free(planner->changes.of_service);
-	free(planner->probes);
 	for (size_t i = 0; i < ARRAY_LEN(planner->edges); i++)
 		edge_set_unref(planner->edges[i]);
 	for (size_t i = 0; i < N_RECORD_KINDS; i++)
