@@ -218,6 +218,15 @@ static bool yield_to_fresh_gtm(struct dns_response *a, const struct name_lookup 
 	return true;
 }
 
+static ALWAYS_INLINE void count_steered(const struct dns_response *a,
+					const struct client_net *client, int region)
+{
+	metric_add(a->ctx->metrics, region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
+	query_stats_region(a->ctx->stats, region);
+	if (a->ctx->askers)
+		askers_add(a->ctx->askers, client, a->from);
+}
+
 /* Returns the offset of the target if the answer is a CNAME, and else 0. */
 static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup, uint16_t type)
 {
@@ -244,11 +253,7 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		};
 		trace_steered(a->ctx, type, &client);
 	} else if (outcome == STEER_CHOSEN && steered != ZONE_NO_STEER) {
-		metric_add(a->ctx->metrics,
-			   chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
-		query_stats_region(a->ctx->stats, chosen.region);
-		if (a->ctx->askers)
-			askers_add(a->ctx->askers, &client, a->from);
+		count_steered(a, &client, chosen.region);
 	}
 	if (chosen.is_fence_down && !a->ctx->trace)
 		metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);
