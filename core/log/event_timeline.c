@@ -14,37 +14,18 @@
 enum { MERGE_WINDOW_US = 60 * 1000000, MAX_TEXT_BYTES = 2 * TIMELINE_MAX_BYTES };
 
 /* Prefixes of event names. Every occurrence is kept. */
+/* clang-format off */
 static const char *const kept_events[] = {
-	"acme.",
-	"certificates.",
-	"cluster.evicted",
-	"cluster.keyring",
-	"cluster.member",
-	"cluster.post",
-	"cluster.started",
-	"config.",
-	"dnssec.key",
-	"drill.",
-	"edge.drain",
-	"edge.phase",
-	"gtm.serving",
-	"origin.down",
-	"origin.ejected",
-	"origin.returned",
-	"origin.up",
-	"pool.",
-	"steer.edge_",
-	"steer.fail_",
+	"acme.",          "certificates.",   "cluster.evicted",    "cluster.keyring",
+	"cluster.member", "cluster.post",    "cluster.started",    "config.",
+	"dnssec.key",     "drill.",          "edge.drain",         "edge.phase",
+	"gtm.serving",    "origin.down",     "origin.ejected",     "origin.returned",
+	"origin.up",      "pool.",           "steer.edge_",        "steer.fail_",
+	"steer.override", "steer.region_",   "steer.address_down", "steer.address_up",
+	"steer.http3_",   "cluster.report_", "takeover.given",     "primary.changed",
 	"steer.stale",
-	"steer.override",
-	"steer.region_",
-	"steer.address_down",
-	"steer.address_up",
-	"steer.http3_",
-	"cluster.report_",
-	"takeover.given",
-	"primary.changed",
 };
+/* clang-format on */
 /* Repeats of these are merged, as are those of other errors. A ramp logs a step every second. */
 static const char *const merged_events[] = { "admin.change", "cluster.alone", "steer.admits" };
 
