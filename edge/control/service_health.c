@@ -2,6 +2,9 @@
  *
  * service_health: derives each service's health from the origins of its pools, and reports it to
  * the cluster. It runs on every health change, so it looks only at the pools that a service names.
+ *
+ * Only a service's main pools count, so that a bucket for /assets/ neither hides a dead application
+ * nor takes a working one out of DNS.
  */
 #include "cluster/model/service_limits.h"
 #include "core/base/error.h"
@@ -10,23 +13,31 @@
 #include "edge/control/control_priv.h"
 #include "edge/purge/cache_stores.h"
 
-typedef void (*pool_fn)(const char *pool, void *arg);
+/* `is_default`: the pool gets the traffic that no other route takes. */
+typedef void (*pool_fn)(const char *pool, bool is_default, void *arg);
+
+static bool route_is_catch_all(const struct route_conf *route)
+{
+	return span_eq(span_str(route->path.prefix), SPAN_LIT("/")) && !route->path.regex &&
+	       match_conf_is_empty(&route->match);
+}
 
 /* Calls `fn` for each reference to a pool that receives the service's traffic. */
 static void for_each_pool(const struct service_conf *service, pool_fn fn, void *arg)
 {
 	for (size_t i = 0; i < service->n_pools; i++)
-		fn(service->pools[i], arg);
+		fn(service->pools[i], true, arg);
 	for (size_t i = 0; i < service->n_routes; i++) {
 		const struct route_proxy_conf *proxy = &service->routes[i].proxy;
+		const bool is_default = route_is_catch_all(&service->routes[i]);
 
 		if (proxy->set && proxy->pool) {
-			fn(proxy->pool, arg);
+			fn(proxy->pool, is_default, arg);
 			continue;
 		}
 		for (size_t k = 0; k < proxy->split.n_parts; k++) {
 			if (proxy->split.parts[k].weight)
-				fn(proxy->split.parts[k].pool, arg);
+				fn(proxy->split.parts[k].pool, is_default, arg);
 		}
 	}
 }
@@ -36,10 +47,11 @@ struct pool_search {
 	bool is_found;
 };
 
-static void match_pool_name(const char *pool, void *arg)
+static void match_pool_name(const char *pool, bool is_default, void *arg)
 {
 	struct pool_search *search = arg;
 
+	(void)is_default;
 	search->is_found |= strcmp(pool, search->name) == 0;
 }
 
@@ -51,36 +63,44 @@ bool service_uses_pool(const struct service_conf *service, const char *pool)
 	return search.is_found;
 }
 
+/* A service's main pools are those of the first of these ranks that has any. */
+enum pool_rank { RANK_DEFAULT, RANK_CHECKED, RANK_OTHER, N_RANKS };
+
 struct pool_sum {
 	const struct origin_view *origins;
-	struct origin_share share;
-	uint8_t *is_counted; /* one bit for each pool */
+	struct origin_share shares[N_RANKS];
+	uint8_t *is_counted; /* one bit for each pool and rank */
 };
 
-static void count_pool_once(const char *name, void *arg)
+static void count_pool_once(const char *name, bool is_default, void *arg)
 {
 	struct pool_sum *sum = arg;
 	const struct origin_pool_info *pool = origin_view_pool(sum->origins, name);
 
 	if (!pool)
 		return;
-	size_t i = (size_t)(pool - sum->origins->pools);
+	enum pool_rank rank = is_default ? RANK_DEFAULT : pool->checked ? RANK_CHECKED : RANK_OTHER;
+	size_t i = (size_t)(pool - sum->origins->pools) * N_RANKS + rank;
 	if (sum->is_counted && (sum->is_counted[i / 8] >> i % 8 & 1))
 		return;
 	if (sum->is_counted)
 		sum->is_counted[i / 8] |= (uint8_t)(1U << i % 8);
-	origin_share_add(&sum->share, pool);
+	origin_share_add(&sum->shares[rank], pool);
 }
 
-/* Each pool counts once; out of memory, once for each reference. */
+/* Each main pool counts once; out of memory, once for each reference. */
 static struct origin_share service_origin_share(const struct edge_control *control,
 						const struct service_conf *service)
 {
-	CLEANUP(free_drop) uint8_t *is_counted = calloc(control->env.origins->n_pools / 8 + 1, 1);
+	CLEANUP(free_drop)
+	uint8_t *is_counted = calloc(control->env.origins->n_pools / 8 + 1, N_RANKS);
 	struct pool_sum sum = { .origins = control->env.origins, .is_counted = is_counted };
+	size_t rank = RANK_DEFAULT;
 
 	for_each_pool(service, count_pool_once, &sum);
-	return sum.share;
+	while (rank < RANK_OTHER && sum.shares[rank].n_origins == 0)
+		rank++;
+	return sum.shares[rank];
 }
 
 static enum health_state service_health_state(const struct service_conf *service,
