@@ -44,7 +44,8 @@ struct pool_slot *pick_least_connections(const struct pick_ctx *ctx)
 
 void pick_least_connections_acquired(const struct pick_ctx *ctx, struct pool_slot *slot)
 {
-	server_heap_advance(ctx, slot);
+	if (ctx->tried->n == 0) /* a retry takes nobody's turn */
+		server_heap_advance(ctx, slot);
 	refresh_slot_load(ctx, slot);
 	server_heap_update(ctx->tier, slot);
 }

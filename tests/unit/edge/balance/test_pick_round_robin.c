@@ -64,11 +64,35 @@ static void who_was_down_does_not_catch_up(void **state)
 	pool_stage_close(&stage);
 }
 
+static void retries_take_no_turn_and_are_spread(void **state)
+{
+	struct pool_stage stage;
+	uint32_t n_first[4] = { 0 }, n_retried[4] = { 0 };
+
+	(void)state;
+	pool_stage_open(&stage, &turns, 3);
+	for (size_t i = 0; i < 300; i++) {
+		uint64_t id = pool_stage_pick(&stage);
+		n_first[id]++;
+		if (id != 1)
+			continue;
+		pool_tried_add(&stage.tried, id);
+		n_retried[pool_stage_pick(&stage)]++;
+		stage.tried.n = 0;
+	}
+	for (size_t id = 1; id <= 3; id++)
+		assert_int_equal(n_first[id], 100);
+	assert_int_equal(n_retried[2] + n_retried[3], 100);
+	assert_in_range(n_retried[2], 30, 70);
+	pool_stage_close(&stage);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(heavy_one_is_spread_and_not_bunched),
 		cmocka_unit_test(each_gets_its_share_but_for_one_request),
+		cmocka_unit_test(retries_take_no_turn_and_are_spread),
 		cmocka_unit_test(who_was_down_does_not_catch_up),
 	};
 
