@@ -280,29 +280,6 @@ static int print_details(struct buf *out, const json_t *root)
 		     : print_edge_primary(out, json_object_get(root, "primary"), view);
 }
 
-/* An origin that waits for its first check has a reason. */
-static bool is_unchecked(const json_t *origin)
-{
-	if (!has_text(origin, "health", "unknown") || span_at(origin, "reason").len)
-		return false;
-	return !json_is_object(json_object_get(origin, "check"));
-}
-
-static void print_unchecked(struct buf *out, const json_t *pools)
-{
-	size_t n = 0;
-
-	JSON_EACH (pool, pools) {
-		JSON_EACH (origin, json_object_get(pool, "origins"))
-			n += is_unchecked(origin);
-	}
-	if (n > 0)
-		buf_printf(out,
-			   "Note: %zu origin%s not health-checked, and may be shown as up while "
-			   "down. See pools[].health_check.\n",
-			   n, n == 1 ? " is" : "s are");
-}
-
 /* Not one of the problems: an upgrade passes through this state, and a daemon of the previous
  * release would not list it. */
 static void print_mixed_releases(struct buf *out, const json_t *members)
@@ -347,7 +324,6 @@ static int print_status(struct buf *out, json_t *root, bool shows_all)
 		r = print_details(out, root);
 	print_source(out, root, shows_all);
 	print_mixed_releases(out, json_object_get(json_object_get(root, "view"), "members"));
-	print_unchecked(out, json_object_get(root, "pools"));
 	return err_pass(r);
 }
 

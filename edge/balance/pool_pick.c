@@ -274,6 +274,19 @@ static struct pool_slot *acquire_half_open(const struct pick_ctx *ctx)
 	return NULL;
 }
 
+/* In a rolling restart, the origin that was unreachable a moment ago may be the one that works. */
+static struct pool_slot *acquire_last_resort(const struct pick_ctx *ctx)
+{
+	for (size_t i = 0; i < ctx->pool->n_slots; i++) {
+		struct pool_slot *slot = &ctx->pool->slots[i];
+
+		if (slot->member.is_last_resort && !pool_slot_tried(ctx, slot) &&
+		    pool_slot_acquire(slot))
+			return slot;
+	}
+	return NULL;
+}
+
 /* A sticky or pinned request waits for its origin if that is full. */
 static enum pool_outcome acquire_origin(struct pick_ctx *ctx, struct pool_slot **ret_slot)
 {
@@ -299,9 +312,10 @@ int pool_pick(struct pool *pool, const struct pool_request *request, const struc
 
 	MUST(pool->kind == POOL_KIND);
 	enum pool_outcome outcome = acquire_origin(&ctx, &slot);
-	if (outcome != POOL_PICKED)
+	if (outcome == POOL_ALL_TRIED)
+		slot = acquire_last_resort(&ctx);
+	if (!slot)
 		return (int)outcome;
-	MUST(slot);
 	const struct pool_member *member = &slot->member;
 	origin_stats_enter(pool->all, 0);
 	*ret_pick = (struct pool_pick){
@@ -312,7 +326,7 @@ int pool_pick(struct pool *pool, const struct pool_request *request, const struc
 		.sticky = member->sticky == request->sticky ? 0 : member->sticky,
 		.slot = slot,
 		.generation = pool->generation,
-		.is_trial = member->half_open,
+		.is_trial = member->half_open && outcome == POOL_PICKED,
 	};
 	return POOL_PICKED;
 }
@@ -337,6 +351,7 @@ void pool_on_response(struct pool_pick *pick, unsigned status, int64_t latency_u
 
 	MUST(pick->pool && !pick->responded && latency_us >= 0);
 	pick->responded = true;
+	origin_stats_note(pick->stats, ORIGIN_SIGN_ANSWERED);
 	/* Fast errors must not lower the latency, or a failing origin would attract all requests.
 	 */
 	if (status < 500 || latency > origin_stats_latency_us(pick->stats, now))
@@ -359,11 +374,15 @@ static void pool_record_result(struct pool_pick *pick, enum pool_result result)
 		return;
 	case POOL_UNREACHABLE:
 	case POOL_BROKEN:
+		if (!pick->responded)
+			origin_stats_note(pick->stats, result == POOL_BROKEN
+							       ? ORIGIN_SIGN_DROPPED
+							       : ORIGIN_SIGN_UNREACHABLE);
 		origin_stats_result(pick->stats, true);
 		pool_record_outlier(pick, ORIGIN_UNANSWERED);
 		return;
-	case POOL_CANCELLED:
-		if (pick->is_trial)
+	case POOL_CANCELLED: /* outlier detection waits for a result; passive_check.c does not */
+		if (pick->is_trial && pick->pool->setup.record_results)
 			origin_half_open_release(&pick->stats->outcomes);
 		return;
 	}

@@ -46,7 +46,8 @@ struct pool_member {
 	uint32_t weight;   /* 0: sticky clients only */
 	uint32_t max_busy; /* requests in flight, over all workers; 0: no limit */
 	bool up;
-	bool half_open; /* not up, except for one trial request */
+	bool half_open;      /* not up, except for one trial request */
+	bool is_last_resort; /* not up, except for a retry that has no other origin left */
 	bool backup;
 	bool remote;                /* in another zone */
 	uint64_t sticky;            /* its sticky cookie value; 0: none */

@@ -44,6 +44,9 @@ static bool report_origin(const struct origin_pool_info *pool, const struct orig
 	else if (origin->state == ORIGIN_DOWN)
 		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is down: %s",
 			    origin->server, pool->name, stable_cause(origin->reason, text));
+	else if (origin->fault == ORIGIN_SILENT)
+		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is ejected: %s",
+			    origin->server, pool->name, stable_cause(origin->reason, text));
 	else if (origin->ejection != ORIGIN_ACTIVE && outlier)
 		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is ejected: %s",
 			    origin->server, pool->name, outlier->reason);

@@ -205,6 +205,16 @@ static size_t count_direct_routes(const struct edge_conf *edge)
 	return n;
 }
 
+static void required_pools_mark(struct edge_conf *edge, const struct service_conf *service)
+{
+	for (size_t i = 0; service->n_required_pools && i < edge->n_pools; i++) {
+		struct pool_conf *pool = &edge->pools[i];
+
+		pool->is_required |= pool->name && string_in(pool->name, service->required_pools,
+							     service->n_required_pools);
+	}
+}
+
 void implicit_pools_add(struct conf *conf, struct edge_conf *edge)
 {
 	struct implicit_pools pools = { .conf = conf, .edge = edge, .n_written = edge->n_pools };
@@ -230,6 +240,8 @@ void implicit_pools_add(struct conf *conf, struct edge_conf *edge)
 				route_pool_expand(&pools, &edge->services[i].routes[k]);
 		}
 	}
+	for (size_t i = 0; i < edge->n_services; i++)
+		required_pools_mark(edge, &edge->services[i]);
 	name_set_free(&pools.written);
 	name_set_free(&pools.added);
 }

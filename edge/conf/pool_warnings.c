@@ -57,16 +57,10 @@ static struct origin_summary origins_summarize(const struct pool_conf *pool)
 	return summary;
 }
 
-static bool origins_can_be_down(const struct pool_conf *pool)
-{
-	return pool->health_check.set || pool_ejects(pool);
-}
-
-static void origins_audit(struct pool_audit *audit, const struct origin_summary *origins)
+static void origins_audit(struct pool_audit *audit)
 {
 	const struct pool_conf *pool = audit->pool;
 	CLEANUP(name_set_free) struct name_set *seen = NULL;
-	bool has_names = origins->max_addresses == SIZE_MAX;
 
 	for (size_t i = 0; i < pool->n_origins; i++) {
 		const struct origin_conf *origin = &pool->origins[i];
@@ -79,11 +73,6 @@ static void origins_audit(struct pool_audit *audit, const struct origin_summary 
 			   "on the choice with `balance: first_available`; limit each origin with "
 			   "`max_connections`");
 		audit_warn_if(audit, origin->weight > 1, &origin->weight, "weight");
-		if (origin->backup && !has_names && !pool->retries && !origins_can_be_down(pool) &&
-		    !pool->hedge.set)
-			conf_warn(audit->conf, &origin->backup,
-				  "this backup is never used, because no failure of another origin "
-				  "is acted on; add `health_check`, `max_fails` or `retries`");
 	}
 }
 
@@ -140,10 +129,6 @@ static void health_audit(struct pool_audit *audit)
 		   "the "
 		   "key");
 	IGNORED(audit, health_check.fast_interval_ms, "fast_interval");
-	audit_when(audit, !origins_can_be_down(pool),
-		   "while no origin can be down; add `health_check`, `max_fails` or "
-		   "`outlier_detection`");
-	IGNORED(audit, panic_below_pct, "panic_threshold");
 }
 
 static void ejection_audit(struct pool_audit *audit, const struct origin_summary *origins)
@@ -184,7 +169,7 @@ static bool retries_after_sending(const struct pool_retry_conf *retry)
 		    cause == RETRY_TIMEOUT)
 			return true;
 	}
-	return false;
+	return retry->n_on == 0;
 }
 
 static void retry_limits_audit(const struct pool_audit *audit)
@@ -220,7 +205,7 @@ static void retry_audit(struct pool_audit *audit, const struct origin_summary *o
 	retry_limits_audit(audit);
 	audit_when(audit, !pool->retry.budget && !pool->retry.budget_floor,
 		   "while `retry.budget` and `retry.budget_floor` are 0; raise one of them");
-	audit_warn_if(audit, repeats, &pool->retry.on, "retry.on");
+	audit_warn_if(audit, repeats && pool->retry.n_on, &pool->retry.on, "retry.on");
 	IGNORED_SECTION(audit, hedge, "hedge");
 	audit_when(audit, true, "because it is longer than `first_byte_timeout`; lower it");
 	audit_warn_if(audit, pool->retry.try_timeout_ms > pool->first_byte_timeout_ms,
@@ -309,7 +294,7 @@ static void pool_audit(struct pool_audit *audit, bool serves_http, bool serves_t
 	const struct pool_conf *pool = audit->pool;
 	const struct origin_summary origins = origins_summarize(pool);
 
-	origins_audit(audit, &origins);
+	origins_audit(audit);
 	balance_audit(audit, &origins);
 	health_audit(audit);
 	ejection_audit(audit, &origins);

@@ -18,7 +18,7 @@ const struct conf_section pool_queue_section = {
 
 static const struct conf_key retry_keys[] = {
 	{ .name = "on", .type = CONF_TYPE_LIST, .offset = offsetof(struct pool_retry_conf, on), .n_offset = offsetof(struct pool_retry_conf, n_on),
-	  .item = CONF_TYPE_STRING, .max_items = 64, .help = "The failures to retry: `connect_failure`, `refused_stream` (the origin cannot have processed the request), `reset` (closed before a response), `timeout`, or statuses such as `\"503\"`, `\"502-504\"` and `\"5xx\"`. The default is `[connect_failure, refused_stream]`." },
+	  .item = CONF_TYPE_STRING, .max_items = 64, .help = "The failures to retry: `connect_failure`, `refused_stream` (the origin cannot have processed the request), `reset` (closed before a response), `timeout`, or statuses such as `\"503\"`, `\"502-504\"` and `\"5xx\"`. The default is `[connect_failure, refused_stream, reset]`." },
 	{ .name = "methods", .type = CONF_TYPE_LIST, .offset = offsetof(struct pool_retry_conf, methods), .n_offset = offsetof(struct pool_retry_conf, n_methods),
 	  .item = CONF_TYPE_STRING, .max_items = 16, .help = "The methods that may be retried or hedged although an origin may have processed the request. The default is the idempotent methods, `[GET, HEAD, OPTIONS, TRACE, PUT, DELETE]`." },
 	CONF_DURATION(struct pool_retry_conf, "try_timeout", try_timeout_ms, 0, DAY_MS, "0s", "How long to wait for response headers before trying another origin (per-try timeout). Requires `timeout` in `on`. The last possible try uses `first_byte_timeout` instead. 0s uses `first_byte_timeout` for every try."),

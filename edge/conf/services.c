@@ -75,7 +75,7 @@ static const struct conf_key service_keys[] = {
 	{ .name = "degraded_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, degraded_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100,
 	  .initial = "50", .set_offset = offsetof(struct service_conf, degraded_below_set), .help = "The service is reported as degraded when its healthy origins make up less than this percentage of the total origin weight." },
 	{ .name = "down_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, down_below_pct), .suffix = "%", .has_range = true, .min = 1, .max = 100,
-	  .initial = "1", .help = "The service is reported as down when its healthy origins make up less than this percentage of the total origin weight. DNS then fails over, but requests that still arrive are served." },
+	  .initial = "1", .help = "The service is reported as down when its healthy origins make up less than this percentage of the total origin weight. Only the pools of the route for `/` count, if it has any. DNS then fails over, but requests that still arrive are served." },
 	CONF_END
 };
 const struct conf_section service_section = {
@@ -318,29 +318,12 @@ static void steering_warn(struct conf *conf, const struct service_conf *service)
 			  service->down_below_pct);
 }
 
-static void required_pool_warn(struct conf *conf, const char *const *name)
-{
-	const struct edge_conf *edge = conf_root(conf);
-
-	for (size_t i = 0; i < edge->n_pools; i++) {
-		const struct pool_conf *pool = &edge->pools[i];
-
-		if (!pool->health_check.set && pool->n_origins && strcmp(pool->name, *name) == 0)
-			conf_warn(conf, name,
-				  "the pool \"%s\" counts as up even if all its origins fail: give "
-				  "it a `health_check`",
-				  *name);
-	}
-}
-
 static void service_warn(struct conf *conf, const struct listener_summary *listeners,
 			 const struct service_conf *service)
 {
 	bool proxies = false;
 
 	steering_warn(conf, service);
-	for (size_t i = 0; i < service->n_required_pools; i++)
-		required_pool_warn(conf, &service->required_pools[i]);
 	if (service->n_routes == 0) {
 		service_tcp_guards_check(conf, conf_root(conf), service);
 		http_keys_warn(conf, service);

@@ -5,6 +5,7 @@
  */
 #include "edge/control/control_priv.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
@@ -61,8 +62,14 @@ static void add_health_check_times(json_t *root, const struct edge_conf *edge,
 		const struct health_check_conf *check = &edge->pools[i].health_check;
 		const int64_t interval_ms = MAX(check->interval_ms, check->down_interval_ms);
 
-		if (!check->set || !service_uses_pool(service, edge->pools[i].name))
+		if (!service_uses_pool(service, edge->pools[i].name))
 			continue;
+		if (!check->set) {
+			down_ms = MAX(down_ms,
+				      (int64_t)ORIGIN_DOWN_MS + ORIGIN_RECHECK_MS + ORIGIN_POLL_MS);
+			up_ms = MAX(up_ms, (int64_t)ORIGIN_RECHECK_MS + ORIGIN_POLL_MS);
+			continue;
+		}
 		down_ms = MAX(down_ms, health_checks_ms(check, check->interval_ms, check->fall));
 		up_ms = MAX(up_ms, health_checks_ms(check, interval_ms, check->rise));
 	}

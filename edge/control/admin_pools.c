@@ -58,7 +58,10 @@ static json_t *ejection_json(const struct edge_control *control, const struct or
 	const struct outlier *outlier = ejector_find(control->ejector, origin->id);
 
 	if (!outlier || outlier->state == ORIGIN_ACTIVE)
-		return json_null();
+		return origin->fault != ORIGIN_SILENT
+			       ? json_null()
+			       : json_pack("{s:s, s:b, s:f, s:i}", "reason", origin->reason,
+					   "on_trial", true, "left_s", 0.0, "times", 1);
 	return json_pack("{s:s, s:b, s:f, s:i}", "reason", outlier->reason, "on_trial",
 			 outlier->state == ORIGIN_HALF_OPEN, "left_s",
 			 (double)MAX(0, mono_diff_ms(outlier->until, mono_read())) / MS_PER_S,

@@ -26,7 +26,7 @@ void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup)
 	}
 	if (fetch->has_primary)
 		fetch_body_retain(fetch);
-	else if (fetch->pool->retry.may_duplicate)
+	else if (retry_keeps_body(&fetch->pool->retry, fetch->request->method))
 		fetch_body_retain_if_small(fetch);
 }
 

@@ -422,6 +422,7 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 		return REASON_MEMORY;
 	if (fetch_is_private(fetch) && !fetch_try_pin(try))
 		return REASON_MEMORY;
+	origin_stats_note(try->pick.stats, ORIGIN_SIGN_SENT);
 	if (origin_stats_drill(try->pick.stats))
 		return try_send_head(try, fetch_drill_begin(try), false);
 	uint16_t delay_ms =

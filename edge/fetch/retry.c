@@ -99,7 +99,7 @@ struct retry_rules retry_rules_of(const struct pool_conf *conf)
 	enum retry_cause cause;
 
 	if (retry->n_on == 0)
-		rules.causes = CAUSE(CONNECT_FAILURE) | CAUSE(REFUSED_STREAM);
+		rules.causes = CAUSE(CONNECT_FAILURE) | CAUSE(REFUSED_STREAM) | CAUSE(RESET);
 	for (size_t i = 0; i < retry->n_on; i++) {
 		struct span name = span_str(retry->on[i]);
 		if (retry_cause_parse(name, &cause)) {
@@ -113,6 +113,12 @@ struct retry_rules retry_rules_of(const struct pool_conf *conf)
 	rules.may_duplicate = rules.max_tries > 1 &&
 			      (rules.causes & (CAUSE(RESET) | CAUSE(TIMEOUT) | CAUSE(STATUS)));
 	return rules;
+}
+
+bool retry_keeps_body(const struct retry_rules *rules, enum http_method method)
+{
+	return rules->may_duplicate &&
+	       (rules->methods & 1u << method || rules->causes & (CAUSE(TIMEOUT) | CAUSE(STATUS)));
 }
 
 int retry_decide(const struct retry_rules *rules, const struct retry_attempt *attempt)
@@ -182,6 +188,9 @@ enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cau
 		.body_lost = fetch->body.lost
 	};
 
+	/* The other edge has made its own retries. */
+	if (cause == RETRY_RESET && fetch->pool->origins_are_edges)
+		return RETRY_DENIED;
 	return (enum retry_verdict)retry_decide(&fetch->pool->retry, &attempt);
 }
 

@@ -61,6 +61,9 @@ struct retry_rules {
 /* `conf` must have been validated. */
 struct retry_rules retry_rules_of(const struct pool_conf *conf);
 
+/* Must a request's body be copied for a retry? Under the default rules, a POST's need not. */
+bool retry_keeps_body(const struct retry_rules *rules, enum http_method method);
+
 struct retry_attempt {
 	enum retry_cause cause;
 	unsigned status; /* RETRY_STATUS */

@@ -21,6 +21,24 @@ enum { ORIGIN_STATS_LINE = 64 };
 /* Drill faults that affect requests but not health checks. */
 enum origin_drill { ORIGIN_DRILL_NONE, ORIGIN_DRILL_ERRORS, ORIGIN_DRILL_HANG };
 
+/* What requests have shown since the control thread last looked (passive_check.h). */
+enum origin_sign {
+	ORIGIN_SIGN_SENT = 1 << 0,        /* an HTTP request has begun */
+	ORIGIN_SIGN_ANSWERED = 1 << 1,    /* with any status, or a TCP connection has opened */
+	ORIGIN_SIGN_DROPPED = 1 << 2,     /* a reset or timeout instead of a response */
+	ORIGIN_SIGN_UNREACHABLE = 1 << 3, /* a connection or TLS handshake has failed */
+};
+
+/* An origin with a fault gets requests only if no other origin is left. */
+enum origin_fault { ORIGIN_NO_FAULT, ORIGIN_UNREACHABLE, ORIGIN_SILENT };
+
+struct passive_health {
+	enum origin_fault fault;
+	mono_t since;
+	bool is_down; /* it has been unreachable for ORIGIN_DOWN_MS */
+	char reason[96];
+};
+
 struct origin_stats {
 	/* Written by each request. */
 	_Alignas(ORIGIN_STATS_LINE) _Atomic uint32_t n_busy; /* requests in flight */
@@ -40,6 +58,8 @@ struct origin_stats {
 	_Atomic uint8_t drill;   /* enum origin_drill; set by the control thread */
 	_Atomic uint16_t drill_delay_ms; /* of each request; set by the control thread */
 	_Atomic int64_t failed_at_ns;    /* of the last failed request */
+	_Atomic uint8_t signs;           /* enum origin_sign */
+	struct passive_health passive;   /* control thread only; workers get it from views */
 };
 
 /* The caller owns the reference. NULL: out of memory. */
@@ -55,6 +75,18 @@ static inline bool origin_stats_drill_down(const struct origin_stats *stats)
 static inline enum origin_drill origin_stats_drill(const struct origin_stats *stats)
 {
 	return atomic_load_explicit(&stats->drill, memory_order_relaxed);
+}
+
+/* Writes only if the sign is new, so that workers can keep the cache line. */
+static inline void origin_stats_note(struct origin_stats *stats, enum origin_sign sign)
+{
+	if (!(atomic_load_explicit(&stats->signs, memory_order_relaxed) & sign))
+		atomic_fetch_or_explicit(&stats->signs, (uint8_t)sign, memory_order_relaxed);
+}
+
+static inline unsigned origin_stats_take_signs(struct origin_stats *stats)
+{
+	return atomic_exchange_explicit(&stats->signs, 0, memory_order_relaxed);
 }
 
 /* Counts one more request in flight. False: that would exceed `max` (0: no limit). */

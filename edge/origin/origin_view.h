@@ -22,7 +22,8 @@ struct origin_info {
 	enum origin_state state;
 	bool held; /* new, and unused until its first check ends, because others work */
 	enum ejection_state ejection;
-	const char *reason;         /* why it is down, otherwise ""; in the arena */
+	enum origin_fault fault;    /* only in a pool without health checks */
+	const char *reason;         /* why it is down or has a fault, otherwise ""; in the arena */
 	struct origin_stats *stats; /* the view's reference; NULL: each worker counts alone */
 };
 

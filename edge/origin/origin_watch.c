@@ -5,6 +5,7 @@
  */
 #include "edge/origin/origin_watch.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -22,6 +23,43 @@ static void on_watch_task(void *arg)
 	for (size_t i = 0; i < watch->n_pools; i++)
 		watched_pool_settle(&watch->pools[i]);
 	watch->setup.on_change(watch->setup.arg);
+}
+
+static size_t pool_endpoints(const struct watched_pool *pool)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < pool->n_servers; i++)
+		n += pool->servers[i]->n_endpoints;
+	return n;
+}
+
+static void pool_poll_passive(const struct watched_pool *pool, mono_t now)
+{
+	const bool is_alone = pool_endpoints(pool) == 1;
+
+	for (size_t i = 0; i < pool->n_servers; i++) {
+		const struct watched_server *server = pool->servers[i];
+
+		for (size_t k = 0; k < server->n_endpoints; k++) {
+			if (server->endpoints[k].passive)
+				passive_check_poll(server->endpoints[k].passive, is_alone, now);
+		}
+	}
+}
+
+/* Only the running watch polls, because a staged one has the same stats. */
+static void on_watch_poll(void *arg)
+{
+	struct origin_watch *watch = OBJ_CAST(struct origin_watch, arg, WATCH_KIND);
+	const mono_t now = loop_now(watch->setup.loop);
+
+	for (size_t i = 0; i < watch->n_pools; i++) {
+		if (watch->pools[i].conf->health_check.set)
+			continue;
+		pool_poll_passive(&watch->pools[i], now);
+		loop_timer_set(&watch->poll, mono_add_ms(now, ORIGIN_POLL_MS));
+	}
 }
 
 static void shared_fetcher_free(struct snapshot *snapshot)
@@ -72,6 +110,7 @@ int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch
 	watch->resolver_id = hash_fixed(span_str(setup->resolver.servers), 0);
 	watch->started_at = loop_now(setup->loop);
 	watch->task = (struct loop_task){ .fn = on_watch_task, .arg = watch };
+	loop_timer_init(&watch->poll, setup->loop, on_watch_poll, watch);
 	rng_seed_os(&watch->rng);
 	int r = watch_start(watch);
 	if (r < 0) {
@@ -96,6 +135,7 @@ void origin_watch_free(struct origin_watch *watch)
 		snapshot_unref(&watch->fetcher->snapshot);
 	origin_view_unref(watch->setup.before);
 	loop_undefer(watch->setup.loop, &watch->task);
+	loop_timer_stop(&watch->poll);
 	free(watch->pools);
 	OBJ_FREE(watch);
 }
@@ -108,6 +148,7 @@ void origin_watch_activate(struct origin_watch *watch, void (*on_change)(void *a
 	for (size_t i = 0; i < watch->n_pools; i++)
 		watched_pool_activate(&watch->pools[i]);
 	origin_watch_free(previous);
+	loop_timer_set(&watch->poll, loop_now(watch->setup.loop));
 }
 
 static const char *origin_view_strdup(struct origin_view *view, const char *s)
@@ -159,6 +200,11 @@ static int fill_origin_info(const struct pool_view *to, struct origin_info *info
 		.reason = origin_view_strdup(to->view, health.down_reason),
 		.stats = origin_stats_get(setup->stats, endpoint->id, loop_now(setup->loop)),
 	};
+	if (info->stats && endpoint->passive && info->stats->passive.fault != ORIGIN_NO_FAULT) {
+		info->fault = info->stats->passive.fault;
+		info->state = info->stats->passive.is_down ? ORIGIN_DOWN : ORIGIN_UNKNOWN;
+		info->reason = origin_view_strdup(to->view, info->stats->passive.reason);
+	}
 	if (info->stats) {
 		info->ejection = info->stats->outcomes.ejection;
 		origin_stats_up(info->stats, origin_is_active(info), loop_now(setup->loop));
@@ -180,15 +226,6 @@ static int fill_server_infos(const struct pool_view *to, const struct watched_se
 		r = fill_origin_info(to, &pool->origins[pool->n_origins++], server,
 				     &server->endpoints[i]);
 	return err_pass(r);
-}
-
-static size_t pool_endpoints(const struct watched_pool *pool)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < pool->n_servers; i++)
-		n += pool->servers[i]->n_endpoints;
-	return n;
 }
 
 static int fill_pool_info(const struct watched_pool *pool, struct origin_view *view,

@@ -7,6 +7,7 @@
 #include "core/base/hash_table.h"
 #include "edge/discover/discover.h"
 #include "edge/origin/origin_watch.h"
+#include "edge/origin/passive_check.h"
 #include "edge/origin/resolve_hostname.h"
 
 #define WATCH_KIND  OBJ_KIND('o', 'w', 't', 'c')
@@ -18,6 +19,7 @@ struct endpoint {
 	uint64_t id;
 	struct addr addr;
 	struct check_scheduler *checker; /* owned; NULL: the pool has no health check */
+	struct passive_check *passive;   /* owned; NULL: the pool has one */
 	bool joined;                     /* it was added to a running pool */
 };
 
@@ -71,6 +73,7 @@ struct origin_watch {
 	mono_t started_at;
 	struct rng rng;
 	struct loop_task task;
+	struct loop_timer poll;     /* of the passive checks */
 	struct watched_pool *pools; /* in configuration order */
 	size_t n_pools;
 	size_t reported_pool; /* where origin_watch_report() last found an origin */

@@ -76,6 +76,7 @@ struct pool_conf {
 	const char *name;
 	int balance;      /* enum pool_policy */
 	bool is_implicit; /* formed from the origins that a route names */
+	bool is_required; /* derived: a service lists it in `required_pools` */
 	struct pool_hash_conf hash;
 	struct pool_sticky_conf sticky;
 	int64_t slow_start_ms;

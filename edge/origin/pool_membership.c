@@ -178,6 +178,24 @@ void endpoint_check_target(const struct watched_server *server, const struct end
 		addr_set_port(&setup->target.addr, (uint16_t)server->conf.check_port);
 }
 
+static int endpoint_start_passive(const struct watched_server *server, struct endpoint *endpoint,
+				  const struct check_scheduler_setup *setup)
+{
+	const struct origin_watch_setup *watch = &server->pool->watch->setup;
+	struct origin_stats *stats =
+		origin_stats_get(watch->stats, endpoint->id, loop_now(watch->loop));
+
+	if (!stats)
+		return err_new(-ENOMEM);
+	/* The stats do not survive a binary upgrade. */
+	if (setup->health.state == ORIGIN_DOWN && !watch->previous)
+		stats->passive =
+			(struct passive_health){ .fault = ORIGIN_UNREACHABLE, .is_down = true };
+	int r = passive_check_new(setup, server->pool->conf, stats, &endpoint->passive);
+	origin_stats_unref(stats);
+	return err_pass(r);
+}
+
 static int endpoint_start_checks(const struct watched_server *server, struct endpoint *endpoint)
 {
 	struct origin_watch *watch = server->pool->watch;
@@ -194,10 +212,11 @@ static int endpoint_start_checks(const struct watched_server *server, struct end
 		.arg = watch,
 	};
 
-	if (!pool->health_check.set)
-		return 0;
 	endpoint_check_target(server, endpoint, &setup);
-	return err_pass(check_scheduler_start(&setup, &endpoint->checker));
+	if (pool->health_check.set)
+		return err_pass(check_scheduler_start(&setup, &endpoint->checker));
+	setup.target.addr = endpoint->addr; /* not a discovered `check_port` */
+	return err_pass(endpoint_start_passive(server, endpoint, &setup));
 }
 
 /* Marks it as having been down, so that slow start applies when it joins a running pool. */
@@ -244,8 +263,10 @@ static bool endpoint_take(struct watched_server *server, const struct addr *addr
 
 static void endpoints_stop(struct watched_server *server)
 {
-	for (size_t i = 0; i < server->n_endpoints; i++)
+	for (size_t i = 0; i < server->n_endpoints; i++) {
 		check_scheduler_stop(server->endpoints[i].checker);
+		passive_check_free(server->endpoints[i].passive);
+	}
 	free(server->endpoints);
 	server->endpoints = NULL;
 	server->n_endpoints = 0;

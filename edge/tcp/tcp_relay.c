@@ -576,7 +576,8 @@ void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason)
 
 /* Returns why a connection to `addr` must close, or REASON_DONE. Origins are compared by address,
  * because a reload may spell one differently. A draining origin keeps its connections. In panic
- * mode, a client could reconnect to the same origin. */
+ * mode, a client could reconnect to the same origin. Without a health check, an origin that is down
+ * may only have stopped listening. */
 static enum close_reason failover_reason(const struct origin_pool_info *pool,
 					 const struct addr *addr)
 {
@@ -589,7 +590,7 @@ static enum close_reason failover_reason(const struct origin_pool_info *pool,
 			       origin_is_active(info);
 		if (!addr_eq(&info->addr, addr))
 			continue;
-		is_up |= info->state != ORIGIN_DOWN || pool->panics;
+		is_up |= info->state != ORIGIN_DOWN || pool->panics || !pool->checked;
 		is_backup |= info->backup;
 		is_primary |= !info->backup;
 	}

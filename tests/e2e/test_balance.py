@@ -182,6 +182,7 @@ def test_zone_of_ours_gets_all_that_it_can_carry(site, way):
 
 
 def test_origins_that_die_are_passed_over_for_backups(site, way):
+    until(lambda: set(site.who("spare", 2, *way)) == {"blue", "black"}, "both are back from an earlier test")
     assert set(site.who("spare", 12, *way)) == {"blue", "black"}
     for name in ("blue", "black"):
         site.origins[name].stop()

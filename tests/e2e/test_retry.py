@@ -65,7 +65,8 @@ class Site(OneEdge):
             self.add(config, limit, self.red.address, {"circuit_breaker": {limit: 1}})
             self.red.answers[f"/{limit}/stall"] = self.green.answers[f"/{limit}/stall"] = self.stall
         self.add(config, "connecting", self.deaf.address, {"circuit_breaker": {"connecting": 1}, "connect_timeout": "60s"})
-        self.add(config, "retries", f"127.0.0.1:{free_port()}", {"circuit_breaker": {"retries": 1}})
+        self.add(config, "retries", self.red.address, {"circuit_breaker": {"retries": 1}})
+        self.red.answers["/retries/stall"] = self.red.answers["/retries/two"] = reset
         self.green.answers["/retries/stall"] = self.stall
         self.many = [H2Origin(), H2Origin()]  # connections that many requests share
         config["pools"].append({"name": "many", "balance": "first_available", "protocol": "http2",
@@ -120,13 +121,13 @@ def way(request):
     return WAYS[request.param]
 
 
-@pytest.mark.parametrize("path", ("/all/busy", "/all/reset", "/all/stall", "/refused/x"))
+@pytest.mark.parametrize("path", ("/all/busy", "/all/reset", "/all/stall", "/usual/reset", "/refused/x"))
 def test_another_origin_is_asked(site, way, path):
     answer = site.get(path, *way)
     assert (answer.status, answer.body) == (200, f"origin=green path={path}\n")
 
 
-@pytest.mark.parametrize("path, status", (("/all/broken", 500), ("/usual/busy", 503), ("/usual/reset", 502),
+@pytest.mark.parametrize("path, status", (("/all/broken", 500), ("/usual/busy", 503), ("/posts/reset", 502),
                                           ("/once/busy", 503), ("/once/reset", 502)))
 def test_what_is_not_listed_reaches_the_client(site, way, path, status):
     assert site.get(path, *way).status == status

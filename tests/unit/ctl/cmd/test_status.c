@@ -85,17 +85,14 @@ static void odd_answers_are_survived(void **state)
 	EXPECT("status", COMMAND_FAILED, "g:1: refused");
 }
 
-static void a_region_returns_and_unchecked_origins_are_a_note(void **state)
+static void a_region_returns(void **state)
 {
 	(void)state;
 	fixture.answer = "{\"view\":{},\"regions\":{\"eu\":{\"state\":\"degraded\",\"why\":"
 			 "\"limited by an operator "
 			 "override\"}},\"overrides\":[{\"kind\":\"clear\",\"region\":\"eu\","
-			 "\"keeps_pct\":90,\"will_keep_pct\":100}],\"pools\":[{\"origins\":[{"
-			 "\"health\":\"unknown\"},{\"health\":\"unknown\",\"reason\":\"held\"},{"
-			 "\"health\":\"up\"}]}]}";
-	EXPECT("status", COMMAND_OK, "\neu      returning  ",
-	       "Note: 1 origin is not health-checked");
+			 "\"keeps_pct\":90,\"will_keep_pct\":100}]}";
+	EXPECT("status", COMMAND_OK, "\neu      returning  ");
 }
 
 int main(void)
@@ -106,7 +103,7 @@ int main(void)
 		cmocka_unit_test(json_is_passed_on),
 		cmocka_unit_test(lines_fit_a_terminal),
 		cmocka_unit_test(odd_answers_are_survived),
-		cmocka_unit_test(a_region_returns_and_unchecked_origins_are_a_note),
+		cmocka_unit_test(a_region_returns),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,10 +36,11 @@ static void each_cause_has_its_rule(void **state)
 		{ usual, 0, { RETRY_REFUSED_STREAM, 0, HTTP_METHOD_PATCH, 2, false }, RETRY_FREE },
 		{ usual, 0, { RETRY_CONNECT_FAILURE, 0, HTTP_METHOD_GET, 3, false }, RETRY_DENIED },
 		{ usual, 0, { RETRY_REFUSED_STREAM, 0, HTTP_METHOD_GET, 1, true }, RETRY_DENIED },
-		{ usual, 0, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
+		{ usual, 0, { RETRY_RESET, 0, HTTP_METHOD_POST, 1, false }, RETRY_DENIED },
 		{ usual, 0, { RETRY_STATUS, 503, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
 		{ usual, 0, { RETRY_NEVER, 0, HTTP_METHOD_GET, 1, false }, RETRY_DENIED },
 		/* Somebody may have: RFC 9110 9.2.2. */
+		{ usual, 0, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_BUDGETED },
 		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_GET, 1, false }, RETRY_BUDGETED },
 		{ resets, 2, { RETRY_TIMEOUT, 0, HTTP_METHOD_DELETE, 1, false }, RETRY_BUDGETED },
 		{ resets, 2, { RETRY_RESET, 0, HTTP_METHOD_POST, 1, false }, RETRY_DENIED },
@@ -82,7 +83,9 @@ static void bodies_are_held_only_where_that_is_of_use(void **state)
 	struct pool_conf plain = conf_of(usual, 0), full = conf_of(statuses, 2);
 
 	(void)state;
-	assert_false(retry_rules_of(&plain).may_duplicate);
+	const struct retry_rules defaults = retry_rules_of(&plain);
+	assert_true(retry_keeps_body(&defaults, HTTP_METHOD_PUT));
+	assert_false(retry_keeps_body(&defaults, HTTP_METHOD_POST));
 	assert_true(retry_rules_of(&full).may_duplicate);
 	full.retries = 0;
 	assert_false(retry_rules_of(&full).may_duplicate);
