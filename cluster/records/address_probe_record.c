@@ -34,7 +34,7 @@ const char *reach_outcome_text(enum reach_outcome outcome)
 		[REACH_NO_ROUTE] = "no route to host",
 		[REACH_HTTP_FAILED] = "connection, TLS or HTTP error",
 		[REACH_BAD_STATUS] = "unexpected HTTP status",
-		[REACH_STALLED] = "connected, but no full response; check the MTU and the workers",
+		[REACH_STALLED] = "connected, but no full response; check the MTU and the server",
 		[REACH_RESET] = "connection reset or TLS handshake refused",
 		[REACH_UNRELIABLE] = "often slow or unanswered; check for packet loss",
 		[REACH_CERT_EXPIRED] = "certificate expired",
@@ -359,6 +359,7 @@ struct target_walk {
 	void *arg;
 	size_t n_check_targets, n_local_targets;
 	struct buf live_addresses; /* sorted 64-bit hashes, one for each address of a live edge */
+	uint64_t live_regions;     /* bit i: the request's i-th region has a live edge */
 	uint64_t host;             /* of the current endpoint address */
 };
 
@@ -435,13 +436,30 @@ static int compare_address_hashes(const void *a, const void *b)
 	return (*x > *y) - (*x < *y);
 }
 
-static void list_live_addresses(const struct view *view, struct buf *list)
+/* Returns n_regions if the request lacks the member's region. */
+static size_t find_member_region(const struct reach_request *request,
+				 const struct view_member *member)
 {
+	size_t i = 0;
+
+	while (i < request->n_regions && strcmp(request->regions[i].name, member->region) != 0)
+		i++;
+	return i;
+}
+
+static void list_live_edges(struct target_walk *walk, const struct view *view)
+{
+	struct buf *list = &walk->live_addresses;
+
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
-		bool is_live_edge = (member->roles & ROLE_EDGE) && member_is_known_live(member);
 
-		for (size_t k = 0; is_live_edge && k < member->n_addresses; k++) {
+		if (!(member->roles & ROLE_EDGE) || !member_is_known_live(member))
+			continue;
+		size_t region = find_member_region(walk->request, member);
+		if (region < walk->request->n_regions)
+			walk->live_regions |= UINT64_C(1) << region;
+		for (size_t k = 0; k < member->n_addresses; k++) {
 			uint64_t hash = hash_fixed(addr_ip(&member->addresses[k]), 0);
 
 			buf_add(list, span_of(&hash, sizeof(hash)));
@@ -498,15 +516,6 @@ static void emit_client_targets(const struct target_walk *walk, struct reach_tar
 	}
 }
 
-static bool port_is_published(const struct public_ports *ports, uint16_t port, size_t nth)
-{
-	for (size_t i = 0; i < ports->n; i++) {
-		if (ports->at[i].port == port)
-			return ports->at[i].addresses >> nth & 1;
-	}
-	return false;
-}
-
 /* False: the target is over the limit. Local probes do not displace gossiped ones. */
 static bool count_check_target(struct target_walk *walk, const struct reach_target *target)
 {
@@ -515,10 +524,12 @@ static bool count_check_target(struct target_walk *walk, const struct reach_targ
 	return walk->n_check_targets++ < REACH_MAX_CHECK_TARGETS;
 }
 
-static void emit_check_targets(struct target_walk *walk, struct reach_target target, size_t nth)
+static void emit_check_targets(struct target_walk *walk, struct reach_target target)
 {
 	const struct reach_request *request = walk->request;
 	bool is_probed = target.is_probed;
+	bool is_silent =
+		target.edge && !target.edge->draining && !(walk->live_regions >> target.region & 1);
 
 	for (size_t i = 0; i < request->n_checks + request->n_local_checks; i++) {
 		target.check = reach_check_at(request, i);
@@ -530,11 +541,11 @@ static void emit_check_targets(struct target_walk *walk, struct reach_target tar
 
 			if (!service)
 				continue;
-			target.is_probed = is_probed && (service->health == HEALTH_UP ||
-							 service->health == HEALTH_DEGRADED);
-			target.has_default_probe =
-				walk->request->n_default_ports &&
-				port_is_published(&target.edge->ports, target.check->port, nth);
+			bool is_up =
+				service->health == HEALTH_UP || service->health == HEALTH_DEGRADED;
+
+			target.is_probed = is_probed && is_up;
+			target.is_silent = is_silent && is_up && target.check->is_http;
 		}
 		if (count_check_target(walk, &target))
 			emit_reach_target(walk, &target, target.check->port);
@@ -544,12 +555,10 @@ static void emit_check_targets(struct target_walk *walk, struct reach_target tar
 static void emit_edge_targets(struct target_walk *walk, const struct view_member *edge)
 {
 	const struct reach_request *request = walk->request;
-	struct reach_target target = { .edge = edge,
+	struct reach_target target = { .region = find_member_region(request, edge),
+				       .edge = edge,
 				       .is_probed = member_is_known_live(edge) && !edge->draining };
 
-	while (target.region < request->n_regions &&
-	       strcmp(request->regions[target.region].name, edge->region) != 0)
-		target.region++;
 	for (size_t i = 0; target.region < request->n_regions && i < edge->n_addresses; i++) {
 		const struct reach_region *region = &request->regions[target.region];
 
@@ -558,7 +567,7 @@ static void emit_edge_targets(struct target_walk *walk, const struct view_member
 			continue;
 		emit_default_targets(walk, target, i);
 		emit_client_targets(walk, target, i);
-		emit_check_targets(walk, target, i);
+		emit_check_targets(walk, target);
 	}
 }
 
@@ -591,7 +600,7 @@ bool reach_targets_each(const struct reach_request *request, const struct view *
 	struct target_walk walk = { request, fn, arg, .n_check_targets = 0 };
 
 	buf_init(&walk.live_addresses, view->n_members * MEMBER_MAX_ADDRESSES * sizeof(uint64_t));
-	list_live_addresses(view, &walk.live_addresses);
+	list_live_edges(&walk, view);
 	for (size_t i = 0; i < request->n_regions; i++) {
 		for (size_t k = 0; k < request->regions[i].n_static_addresses; k++) {
 			const struct reach_target target = {
@@ -602,7 +611,7 @@ bool reach_targets_each(const struct reach_request *request, const struct view *
 
 			if (request->regions[i].has_default_static_probe)
 				emit_default_targets(&walk, target, 0);
-			emit_check_targets(&walk, target, 0);
+			emit_check_targets(&walk, target);
 		}
 	}
 	for (size_t i = 0; i < request->n_endpoints; i++)

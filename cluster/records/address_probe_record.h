@@ -104,8 +104,7 @@ const struct reach_request *reach_request_read(struct span bytes, struct arena *
 
 /* ---- targets ---- */
 
-/* What a target tests. Each layer has its own key, and so must have been
- * seen working itself. The number is part of the key. */
+/* What a target tests. The number is part of its key. */
 enum reach_layer {
 	LAYER_BASIC = 0,       /* a half-open connect, or a service's explicit probe */
 	LAYER_CLEARTEXT = 1,   /* the client probes: a worker's response without TLS, */
@@ -126,9 +125,11 @@ struct reach_target {
 	const struct reach_endpoints *endpoints; /* that it belongs to, or NULL */
 	/* Its clients can move to an endpoint that the same probe does not test. */
 	bool has_standby;
-	bool is_first_port;     /* of the default probe at this address */
-	bool has_default_probe; /* of a check: the default probe covers its edge's port */
+	bool is_first_port; /* of the default probe at this address */
 	bool is_probed; /* false: the edge is dead or draining, or the check's service is down */
+	/* Of an HTTP check, although not `is_probed`: no edge of the region sends gossip, so only
+	 * the probe can show that it still serves. */
+	bool is_silent;
 	enum reach_layer layer;
 	const char *host; /* of LAYER_TLS and LAYER_CERTIFICATE, in `edge`; NULL: none */
 };
@@ -173,6 +174,11 @@ const char *reach_outcome_text(enum reach_outcome outcome);
 static inline bool reach_is_connect_failure(enum reach_outcome outcome)
 {
 	return outcome == REACH_TIMEOUT || outcome == REACH_REFUSED || outcome == REACH_NO_ROUTE;
+}
+
+static inline bool reach_is_timeout(enum reach_outcome outcome)
+{
+	return outcome == REACH_TIMEOUT || outcome == REACH_STALLED;
 }
 
 struct reach_result {

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_probe_record: the gossip records of HTTP probes of regions. GTMs request probes
- * (RECORD_PROBE_REQUESTS), a few members in other regions run them, and GTMs count the results
- * (RECORD_PROBE_RESULTS). Vantage points need no configuration or file. Pure; any thread.
+ * region_probe_record: the HTTP requests of a GTM's gossiped probes (RECORD_PROBE_REQUESTS), so
+ * that vantage points need no configuration or file. Pure; any thread.
  */
 #pragma once
 
@@ -11,8 +10,6 @@
 #include "core/base/buf.h"
 
 enum {
-	PROBE_MAX_ADDRESSES = 6,
-	PROBE_MAX_TARGETS = 64,
 	PROBE_MAX_STATUSES = 16,
 	PROBE_MAX_HOST_BYTES = 253,
 	PROBE_MAX_PATH_BYTES = 512,
@@ -20,12 +17,6 @@ enum {
 	PROBE_MAX_VANTAGE_POINTS = 32,
 	PROBE_MIN_MS = 100, /* of interval and timeout */
 	PROBE_MAX_MS = 60000,
-};
-
-struct probe_target {
-	const char *region;
-	struct addr addresses[PROBE_MAX_ADDRESSES]; /* at least one; port 0 */
-	size_t n_addresses;
 };
 
 /* The probe of one service, in all its regions. */
@@ -41,8 +32,6 @@ struct probe_request {
 	const char *const *statuses;
 	size_t n_statuses;
 	uint32_t interval_ms, timeout_ms, n_vantage_points;
-	const struct probe_target *targets[PROBE_MAX_TARGETS];
-	size_t n_targets;
 };
 
 /* True if the text is safe in a URL without escaping. */
@@ -56,20 +45,3 @@ int probe_requests_pack(const struct probe_request *requests, size_t n, struct b
  * full. */
 typedef void (*probe_request_fn)(const struct probe_request *request, void *arg);
 void probe_requests_read(struct span record, struct arena *arena, probe_request_fn fn, void *arg);
-
-/* ---- results ---- */
-
-enum { PROBE_MAX_FAILED = 3 };
-
-struct probe_result {
-	const char *service, *region;
-	uint32_t n_failed; /* consecutive failures, at most PROBE_MAX_FAILED; 0: passing */
-};
-
-/* Appends a member's record to `out`. Errors: -ENOMEM, -EMSGSIZE. */
-int probe_results_pack(const struct probe_result *results, size_t n, struct buf *out);
-
-/* Calls fn for each result; an invalid record has none. Duplicates of a service and region are
- * dropped, so a member has one vote. The strings are valid during the call. */
-typedef void (*probe_result_fn)(const struct probe_result *result, void *arg);
-void probe_results_read(struct span record, probe_result_fn fn, void *arg);

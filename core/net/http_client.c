@@ -442,6 +442,14 @@ static bool http_call_is_local_error(const struct http_call *call)
 	       error == ENOBUFS || error == ENOMEM;
 }
 
+static bool http_call_has_connected(const struct http_call *call)
+{
+	curl_off_t us = 0;
+
+	curl_easy_getinfo(call->easy, CURLINFO_CONNECT_TIME_T, &us);
+	return us > 0;
+}
+
 /* Parses the leaf certificate's "Expire date" from libcurl's text form. */
 static int64_t http_call_cert_expiry_s(const struct http_call *call)
 {
@@ -487,6 +495,7 @@ static void on_http_call_finished(void *arg)
 	curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &response.status);
 	if (call->code == CURLE_COULDNT_CONNECT)
 		curl_easy_getinfo(call->easy, CURLINFO_OS_ERRNO, &response.connect_errno);
+	response.has_connected = http_call_has_connected(call);
 	response.is_local_error = http_call_is_local_error(call);
 	response.cert_expiry_s = http_call_cert_expiry_s(call);
 	char values[HTTP_CALL_MAX_HEADERS][HTTP_CALL_HEADER_TEXT];

@@ -67,6 +67,7 @@ struct http_call_response {
 	int r; /* 0, or -ETIMEDOUT, -ECONNREFUSED, -EPROTO, -EMSGSIZE (body too long), -EIO */
 	const char *error;   /* when r < 0; never has the URL's query or userinfo */
 	bool is_local_error; /* no descriptor, port, memory or CA file: not the server's fault */
+	bool has_connected;  /* the TCP handshake has completed */
 	long connect_errno;  /* of a failed connect(); otherwise 0 */
 	long status;
 	struct span body; /* this and the headers are valid during the callback */

@@ -46,6 +46,13 @@ static struct http_probe_result probe_attempt_result(const struct probe_attempt 
 	return result;
 }
 
+static enum reach_outcome probe_error_outcome(const struct http_call_response *response)
+{
+	if (response->r == -ETIMEDOUT)
+		return response->has_connected ? REACH_STALLED : REACH_TIMEOUT;
+	return response->connect_errno ? REACH_REFUSED : REACH_HTTP_FAILED;
+}
+
 static struct http_probe_result classify_probe_response(const struct probe_attempt *attempt,
 							const struct http_call_response *response)
 {
@@ -61,8 +68,7 @@ static struct http_probe_result classify_probe_response(const struct probe_attem
 	if (response->r < 0)
 		return probe_attempt_result(
 			attempt, response->is_local_error ? PROBE_INCONCLUSIVE : PROBE_FAILED,
-			response->r == -ETIMEDOUT ? REACH_TIMEOUT : REACH_HTTP_FAILED,
-			response->error);
+			probe_error_outcome(response), response->error);
 	if (!status_set_has(&probe->statuses, response->status)) {
 		snprintf(status, sizeof(status), "status %ld", response->status);
 		return probe_attempt_result(attempt, PROBE_FAILED, REACH_BAD_STATUS, status);

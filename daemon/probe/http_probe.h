@@ -10,6 +10,14 @@
 #include "core/net/http_client.h"
 #include "daemon/probe/probe_proof.h"
 
+enum { PROBE_MAX_ADDRESSES = 6 };
+
+struct probe_target {
+	const char *region;
+	struct addr addresses[PROBE_MAX_ADDRESSES]; /* at least one */
+	size_t n_addresses;
+};
+
 /* Among several addresses, the earliest outcome in this order wins. */
 enum probe_outcome {
 	PROBE_PASSED,

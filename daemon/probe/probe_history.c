@@ -75,7 +75,6 @@ static void learn_usual_duration(struct probe_history *history, const struct pro
 static void score_bad_probe(struct probe_history *history, const struct probe_sample *sample)
 {
 	enum reach_outcome outcome = (enum reach_outcome)sample->outcome;
-	bool is_timeout = outcome == REACH_TIMEOUT || outcome == REACH_STALLED;
 
 	if (history->score > 0 && history->state == CLIENT_PROBE_PASSING) {
 		history->state = CLIENT_PROBE_SUSPECT;
@@ -86,7 +85,7 @@ static void score_bad_probe(struct probe_history *history, const struct probe_sa
 	history->score = MIN(history->score + SCORE_BAD_PROBE, (uint32_t)SCORE_FAILING);
 	if (history->score == SCORE_FAILING)
 		history->state = CLIENT_PROBE_FAILING;
-	if (outcome == REACH_OK || (is_timeout && history->is_intermittent))
+	if (outcome == REACH_OK || (reach_is_timeout(outcome) && history->is_intermittent))
 		outcome = REACH_UNRELIABLE;
 	if (history->state == CLIENT_PROBE_FAILING)
 		set_failing(history, outcome);

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prober: keeps a monitor for each assigned region or address. A monitor that is due waits in a
+ * prober: keeps a monitor for each assigned address. A monitor that is due waits in a
  * queue, which is limited in rate and in open connections, and then starts a run. Each kind of
  * probe has its own queue, so that none starves another. A record changes only when a result does.
  *
- * A gossiped address probe has one run at a time. The runs of a region or a configured local probe
- * start on schedule even while earlier ones are pending, so silence is detected after one timeout
- * instead of three. A healthy region is probed only at the address that answered last. After a
- * failure it is probed at all, and only that can publish a failure: one edge is not the region.
+ * The runs of an HTTP probe or a configured local probe start on schedule even while earlier ones
+ * are pending, so silence is detected after one timeout instead of three. Other probes have one run
+ * at a time.
  */
 #include "daemon/probe/prober_priv.h"
 
@@ -15,12 +14,12 @@
 
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
-	[REGION_PROBES]       = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the probes (looks) that this member sent to a service in another region." },
-	[REGION_FAILED]       = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "Counts probes (looks) of a service in another region that failed." },
-	[REGION_INCONCLUSIVE] = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "Counts probes (looks) that were inconclusive because of a problem on this host. They do not count against the probed region." },
-	[REGION_DELAYED]      = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "Counts probes (looks) that started late because too many were in flight." },
-	[REGION_TARGETS]      = { "meridian_probe_targets",             METRIC_GAUGE,   "Reports the number of service and region pairs that this member probes as a vantage point." },
-	[REGION_FAILING]      = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "Reports the number of service and region pairs that have failed three consecutive probes from this member." },
+	[HTTP_PROBES]         = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the HTTP probes (looks) that this member has sent." },
+	[HTTP_FAILED]         = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "Counts HTTP probes (looks) that failed." },
+	[HTTP_INCONCLUSIVE]   = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "Counts HTTP probes (looks) that were inconclusive because of a problem on this host. They do not count against the probed address." },
+	[HTTP_DELAYED]        = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "Counts HTTP probes (looks) that started late because too many were in flight." },
+	[HTTP_TARGETS]        = { "meridian_probe_targets",             METRIC_GAUGE,   "Reports the number of service and address pairs to which this member sends HTTP probes." },
+	[HTTP_FAILING]        = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "Reports the number of service and address pairs that fail the HTTP probes of this member." },
 	[ADDRESS_PROBES]      = { "meridian_probe_address_checks_total",        METRIC_COUNTER, "Counts the probes of individual edge addresses that this member has run." },
 	[ADDRESS_FAILED]      = { "meridian_probe_address_checks_failed_total", METRIC_COUNTER, "Counts this member's probes of individual edge addresses that failed." },
 	[ADDRESS_TARGETS]     = { "meridian_probe_address_targets",             METRIC_GAUGE,   "Reports the number of address and port pairs that this member probes." },
@@ -29,12 +28,10 @@ static const struct metric_def metric_defs[N_METRICS] = {
 /* clang-format on */
 
 static const struct queue_limits queue_limits[N_QUEUES] = {
-	[QUEUE_REGION] = { PROBER_MAX_CONNECTIONS - (PROBE_MAX_ADDRESSES - 1),
-			   PROBER_MAX_HANDSHAKES_PER_S },
 	[QUEUE_TCP] = { PROBER_MAX_CONNECTIONS, PROBER_MAX_TCP_PER_S },
-	[QUEUE_HTTP] = { 64, PROBER_MAX_HANDSHAKES_PER_S },
-	[QUEUE_CLIENT] = { 64, PROBER_MAX_HANDSHAKES_PER_S },
-	[QUEUE_FOLLOW_UP] = { 64, PROBER_MAX_HANDSHAKES_PER_S },
+	[QUEUE_HTTP] = { PROBER_MAX_CONNECTIONS, PROBER_MAX_HTTP_PER_S },
+	[QUEUE_CLIENT] = { 64, PROBER_MAX_CLIENT_PER_S },
+	[QUEUE_FOLLOW_UP] = { 64, PROBER_MAX_CLIENT_PER_S },
 	[QUEUE_LOCAL] = { PROBER_MAX_LOCAL_CONNECTIONS, PROBER_MAX_LOCAL_PER_S },
 	[QUEUE_LOCAL_DEFAULT] = { PROBER_MAX_LOCAL_CONNECTIONS, PROBER_MAX_LOCAL_PER_S },
 };
@@ -62,31 +59,6 @@ void monitor_set_publish_soon(struct monitor_set *set)
 	mono_t at = prober_in_ms(prober, MAX(BATCH_MS, (int64_t)ms));
 
 	loop_timer_set(&set->publish, mono_min(set->publish.at, at));
-}
-
-/* Drops results that exceed the record's size, so that the others do not go stale. */
-static int pack_region_results(struct prober *prober, struct buf *record)
-{
-	struct probe_result results[MAX_REGION_MONITORS];
-	struct monitor *mon, *next;
-	int64_t n_failing = 0;
-	size_t n = 0;
-	int r;
-
-	TABLE_FOREACH (prober->regions.monitors, mon, next) {
-		if (!mon->history.has_result)
-			continue;
-		results[n++] = (struct probe_result){ mon->request->service, mon->target->region,
-						      mon->n_failed_sent };
-		n_failing += mon->n_failed_sent == PROBE_MAX_FAILED;
-	}
-	metric_set(prober->metrics, REGION_FAILING, n_failing);
-	size_t n_packed = n;
-	while ((r = probe_results_pack(results, n_packed, record)) == -EMSGSIZE)
-		n_packed -= 1 + n_packed / 8;
-	if (n_packed < n)
-		LOG_WARN("probe.too_many", kv_uint("left_out", n - n_packed));
-	return err_pass(r);
 }
 
 /* Not all local results fit in gossip. A vote matters only once some GTM sees a failure, so the
@@ -158,14 +130,32 @@ static void on_results_publish(void *arg)
 	CLEANUP(buf_fini) struct buf record;
 
 	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
-	int r = set == &prober->regions ? pack_region_results(prober, &record)
-					: pack_address_results(prober, &record);
+	int r = pack_address_results(prober, &record);
 	if (r == 0)
-		r = prober->fn(set->record, buf_span(&record), prober->arg);
+		r = prober->fn(RECORD_REACH, buf_span(&record), prober->arg);
 	if (r < 0) {
 		LOG_WARN("probe.report", kv_err(r));
 		loop_timer_set(&set->publish, prober_in_ms(prober, RETRY_MS));
 	}
+}
+
+#define KV_MONITOR(mon)                                                                            \
+	kv_str("service", (mon)->request->service), kv_str("region", (mon)->region),               \
+		kv_addr("address", &(mon)->addr)
+
+/* Logs and counts a change in the result of an HTTP probe. */
+static void report_http_result(struct monitor *mon)
+{
+	bool fails = mon->history.has_result && mon->history.result.outcome != REACH_OK;
+
+	if (fails == mon->is_failing)
+		return;
+	mon->is_failing = fails;
+	metric_move(mon->prober->metrics, HTTP_FAILING, fails ? 1 : -1);
+	if (fails)
+		LOG_WARN("probe.fails", KV_MONITOR(mon), kv_str("reason", mon->reason));
+	else if (mon->history.has_result)
+		LOG_INFO("probe.works", KV_MONITOR(mon));
 }
 
 static void withdraw_result(struct monitor *mon)
@@ -173,6 +163,7 @@ static void withdraw_result(struct monitor *mon)
 	if (mon->history.has_result)
 		monitor_set_publish_soon(mon->set);
 	mon->history.has_result = false;
+	report_http_result(mon);
 }
 
 /* ---- the end of a run ---- */
@@ -196,7 +187,7 @@ static void probe_run_free(struct probe_run *run)
 	client_probe_stop(&run->client);
 	LIST_REMOVE(run, link);
 	run->mon->n_runs--;
-	run->queue->n_open -= run->n_connections;
+	run->queue->n_open--;
 	probe_queue_wake(run->queue);
 	OBJ_FREE(run);
 }
@@ -213,18 +204,13 @@ static void end_runs_before(struct monitor *mon, mono_t at)
 
 static bool monitor_overlaps_runs(const struct monitor *mon)
 {
-	return mon->target || mon->history.fall;
+	return mon->history.fall > 0;
 }
 
 static int64_t monitor_interval_ms(const struct monitor *mon)
 {
-	if (mon->target)
-		return MAX(mon->interval_ms, TABLE_COUNT(mon->set->monitors) * MS_PER_S /
-						     PROBER_MAX_HANDSHAKES_PER_S);
-	if (mon->history.layer != LAYER_BASIC)
-		return probe_history_interval_ms(&mon->history);
-	return probe_history_is_unsettled(&mon->history) ? mon->interval_ms
-							 : mon->steady_interval_ms;
+	return mon->history.layer == LAYER_BASIC ? mon->interval_ms
+						 : probe_history_interval_ms(&mon->history);
 }
 
 /* Schedules a new monitor, or one whose interval shrank. A certificate has no runs of its own. */
@@ -237,60 +223,8 @@ static void monitor_schedule(struct monitor *mon)
 	    (!monitor_overlaps_runs(mon) && (mon->waits_in || mon->n_runs)) ||
 	    !mono_before(prober_in_ms(prober, ms), mon->due.at))
 		return;
-	uint64_t delay_ms = rng_below(&prober->rng, mon->target ? (uint64_t)ms : BURST_MS);
+	uint64_t delay_ms = rng_below(&prober->rng, BURST_MS);
 	loop_timer_set(&mon->due, prober_in_ms(prober, (int64_t)delay_ms));
-}
-
-#define KV_MONITOR(mon)                                                                            \
-	kv_str("service", (mon)->request->service), kv_str("region", (mon)->target->region),       \
-		kv_addr("address", &(mon)->last.addr)
-
-static void refresh_region_result(struct monitor *mon)
-{
-	int64_t ttl_ms = PROBE_MAX_FAILED * (monitor_interval_ms(mon) + mon->timeout_ms);
-	uint32_t n_failed = mon->history.n_failed;
-
-	loop_timer_set(&mon->expiry, prober_in_ms(mon->prober, ttl_ms));
-	if (mon->history.has_result && mon->n_failed_sent == n_failed)
-		return;
-	if (n_failed == PROBE_MAX_FAILED)
-		LOG_WARN("probe.fails", KV_MONITOR(mon), kv_str("reason", mon->last.reason));
-	else if (n_failed == 0 && mon->n_failed_sent == PROBE_MAX_FAILED)
-		LOG_INFO("probe.works", KV_MONITOR(mon));
-	mon->history.has_result = true;
-	mon->n_failed_sent = n_failed;
-	monitor_set_publish_soon(mon->set);
-}
-
-static void end_region_run(struct probe_run *run, const struct http_probe_result *result)
-{
-	struct monitor *mon = run->mon;
-	struct metric_block *metrics = mon->prober->metrics;
-	bool was_inconclusive = mon->last.outcome == PROBE_INCONCLUSIVE,
-	     probes_all = run->probes_all;
-	mono_t began_at = run->began_at;
-
-	probe_run_free(run);
-	mon->last = *result;
-	metric_add(metrics, REGION_PROBES, 1);
-	switch (result->outcome) {
-	case PROBE_PASSED:
-		end_runs_before(mon, began_at);
-		mon->history.n_failed = 0;
-		refresh_region_result(mon);
-		break;
-	case PROBE_FAILED:
-		metric_add(metrics, REGION_FAILED, 1);
-		mon->history.n_failed += mon->history.n_failed < PROBE_MAX_FAILED;
-		if (probes_all)
-			refresh_region_result(mon);
-		break;
-	case PROBE_INCONCLUSIVE:
-		metric_add(metrics, REGION_INCONCLUSIVE, 1);
-		if (!was_inconclusive)
-			LOG_WARN("probe.blind", KV_MONITOR(mon), kv_str("reason", result->reason));
-		break;
-	}
 }
 
 /* A TLS handshake has also shown the certificate. */
@@ -322,6 +256,8 @@ static void end_address_run(int outcome, void *arg)
 	metric_add(mon->prober->metrics, ADDRESS_FAILED, outcome > 0);
 	if (probe_history_add(&mon->history, &sample))
 		monitor_set_publish_soon(mon->set);
+	if (mon->request)
+		report_http_result(mon);
 	if (run->client.layer == LAYER_TLS && (run->client.certificate >= 0 || outcome < 0))
 		add_certificate_sample(run, sample);
 	probe_run_free(run);
@@ -344,34 +280,23 @@ static void end_address_run(int outcome, void *arg)
 static void end_http_run(const struct http_probe_result *result, void *arg)
 {
 	struct probe_run *run = OBJ_CAST(struct probe_run, arg, RUN_KIND);
-	const struct http_probe_result stalled = { PROBE_INCONCLUSIVE, .addr = result->addr,
+	struct monitor *mon = run->mon;
+	const struct http_probe_result stalled = { PROBE_INCONCLUSIVE,
 						   .reason = "the probing process was stalled" };
 
-	if (run->has_stalled && result->detail == REACH_TIMEOUT)
+	if (run->has_stalled && reach_is_timeout(result->detail))
 		result = &stalled;
-	if (run->mon->target)
-		end_region_run(run, result);
-	else if (result->outcome == PROBE_INCONCLUSIVE && result->detail != REACH_NO_ROUTE)
+	memcpy(mon->reason, result->reason, sizeof(mon->reason));
+	metric_add(mon->prober->metrics, HTTP_PROBES, 1);
+	metric_add(mon->prober->metrics, HTTP_FAILED, result->outcome == PROBE_FAILED);
+	metric_add(mon->prober->metrics, HTTP_INCONCLUSIVE, result->outcome == PROBE_INCONCLUSIVE);
+	if (result->outcome == PROBE_INCONCLUSIVE && result->detail != REACH_NO_ROUTE)
 		end_address_run(-EIO, run);
 	else
 		end_address_run((int)result->detail, run);
 }
 
 /* ---- the start of a run ---- */
-
-static struct probe_target select_probe_target(const struct monitor *mon)
-{
-	const struct probe_target *all = mon->target;
-	bool is_healthy = mon->last.outcome == PROBE_PASSED && mon->n_runs == 0;
-
-	if (!all)
-		return (struct probe_target){ mon->region, { mon->addr }, 1 };
-	for (size_t i = 0; is_healthy && i < all->n_addresses; i++) {
-		if (addr_ip_eq(&all->addresses[i], &mon->last.addr))
-			return (struct probe_target){ all->region, { all->addresses[i] }, 1 };
-	}
-	return *all;
-}
 
 /* After a stall, libcurl reports a timeout even if the response has arrived. */
 static void on_probe_run_halfway(void *arg)
@@ -386,7 +311,7 @@ static void probe_run_start(struct monitor *mon, struct probe_queue *queue)
 	static const struct http_probe_result no_memory = { PROBE_INCONCLUSIVE,
 							    .reason = "out of memory" };
 	struct prober *prober = mon->prober;
-	const struct probe_target target = select_probe_target(mon);
+	const struct probe_target target = { mon->region, { mon->addr }, 1 };
 	struct probe_run *run = OBJ_NEW(struct probe_run, RUN_KIND);
 
 	if (!run) {
@@ -397,11 +322,9 @@ static void probe_run_start(struct monitor *mon, struct probe_queue *queue)
 	run->mon = mon;
 	run->queue = queue;
 	run->began_at = loop_now(prober->loop);
-	run->n_connections = target.n_addresses;
-	run->probes_all = mon->target && target.n_addresses == mon->target->n_addresses;
 	LIST_INSERT_HEAD(&mon->runs, run, link);
 	mon->n_runs++;
-	queue->n_open += run->n_connections;
+	queue->n_open++;
 	if (mon->history.layer != LAYER_BASIC) {
 		run->client = (struct client_probe){ .layer = mon->history.layer,
 						     .timeout_ms = probe_history_timeout_ms(
@@ -446,13 +369,14 @@ static void on_probe_queue_timer(void *arg)
 	queue->next_at = mono_max(queue->next_at, mono_add_ms(now, -probe_queue_burst_ms(queue)));
 	while (probe_queue_can_start(queue) && !mono_before(now, queue->next_at)) {
 		struct monitor *mon = TAILQ_FIRST(&queue->waiting);
-		int64_t cost = mon->history.fall && mon->request && mon->request->tls
-				       ? PROBER_TLS_COST
-				       : 1;
+		int64_t cost =
+			mon->set == &queue->prober->local && mon->request && mon->request->tls
+				? PROBER_TLS_COST
+				: 1;
 
 		queue->next_at =
 			mono_add_us(queue->next_at, cost * 1000000 / queue->limits.max_per_s);
-		if (mon->history.fall) /* keeps the spacing that the queue has given it */
+		if (monitor_overlaps_runs(mon)) /* keeps the spacing that the queue has given it */
 			loop_timer_set(&mon->due, mono_add_ms(now, monitor_interval_ms(mon)));
 		monitor_dequeue(mon);
 		probe_run_start(mon, queue);
@@ -462,8 +386,6 @@ static void on_probe_queue_timer(void *arg)
 
 static enum queue_kind monitor_queue_kind(const struct monitor *mon)
 {
-	if (mon->target)
-		return QUEUE_REGION;
 	if (mon->set == &mon->prober->local)
 		return mon->history.fall ? QUEUE_LOCAL : QUEUE_LOCAL_DEFAULT;
 	if (mon->history.layer == LAYER_BASIC)
@@ -482,15 +404,14 @@ static void on_monitor_due(void *arg)
 		loop_timer_set(&mon->due, prober_in_ms(prober, monitor_interval_ms(mon)));
 		/* Only as many runs as can confirm a failure; then one, to detect recovery. */
 		if (mon->waits_in ||
-		    (mon->n_runs > 0 &&
-		     mon->n_runs + n_failed >= (mon->history.fall ?: PROBE_MAX_FAILED)))
+		    (mon->n_runs > 0 && mon->n_runs + n_failed >= mon->history.fall))
 			return;
-		metric_add(prober->metrics, REGION_DELAYED,
-			   mon->target && queue->n_open >= queue->limits.max_open);
+		metric_add(prober->metrics, HTTP_DELAYED,
+			   mon->request && queue->n_open >= queue->limits.max_open);
 	}
 	mon->waits_in = queue;
 	/* An address that is about to fail does not wait behind the others. */
-	if (!mon->target && n_failed > 0 && probe_history_is_unsettled(&mon->history))
+	if (n_failed > 0 && probe_history_is_unsettled(&mon->history))
 		TAILQ_INSERT_HEAD(&queue->waiting, mon, link);
 	else
 		TAILQ_INSERT_TAIL(&queue->waiting, mon, link);
@@ -516,15 +437,13 @@ void monitor_free(struct monitor_set *set, struct monitor *mon)
 	OBJ_FREE(mon);
 }
 
-/* A region's result is stale, or an address has not been assigned again. */
+/* It has not been assigned again. */
 static void on_monitor_expiry(void *arg)
 {
 	struct monitor *mon = OBJ_CAST(struct monitor, arg, MONITOR_KIND);
 
-	withdraw_result(mon);
-	mon->history.n_failed = 0;
-	if (!mon->is_assigned)
-		monitor_free(mon->set, mon);
+	MUST(!mon->is_assigned);
+	monitor_free(mon->set, mon);
 }
 
 /* Returns NULL without memory. */
@@ -557,17 +476,19 @@ void monitor_set_begin_update(struct monitor_set *set, uint64_t inputs_hash)
 }
 
 /* A monitor that stays keeps its history, and so does a failing client probe while its edge
- * restarts. Returns the number of those assigned. */
-int64_t monitor_set_end_update(struct monitor_set *set)
+ * restarts. */
+void monitor_set_end_update(struct monitor_set *set)
 {
 	mono_t expires_at = prober_in_ms(set->prober, NO_EVIDENCE_MS);
 	struct monitor *mon, *next;
-	int64_t n_assigned = 0, n_kept = 0;
+	int64_t n_kept = 0;
 
+	set->n_assigned = set->n_http = 0;
 	TABLE_FOREACH (set->monitors, mon, next) {
 		if (mon->is_assigned) {
 			monitor_schedule(mon);
-			n_assigned++;
+			set->n_assigned++;
+			set->n_http += mon->request != NULL;
 		} else if (mon->history.state == CLIENT_PROBE_FAILING &&
 			   n_kept++ < ASSIGNMENT_MAX_CLIENT) {
 			monitor_stop(mon);
@@ -576,7 +497,6 @@ int64_t monitor_set_end_update(struct monitor_set *set)
 			monitor_free(set, mon);
 		}
 	}
-	return n_assigned;
 }
 
 /* ---- the prober ---- */
@@ -591,10 +511,9 @@ int prober_set_request(struct prober *prober, struct span request)
 	return prober->request.failed ? err_new(-ENOMEM) : 0;
 }
 
-static void monitor_set_init(struct monitor_set *set, struct prober *prober,
-			     enum record_kind record)
+static void monitor_set_init(struct monitor_set *set, struct prober *prober)
 {
-	*set = (struct monitor_set){ .prober = prober, .record = record };
+	*set = (struct monitor_set){ .prober = prober };
 	arena_init(&set->arena, ARENA_BYTES);
 	loop_timer_init(&set->publish, prober->loop, on_results_publish, set);
 }
@@ -620,9 +539,8 @@ int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_p
 	prober->arg = arg;
 	rng_seed_os(&prober->rng);
 	buf_init(&prober->request, REACH_MAX_REQUEST_BYTES);
-	monitor_set_init(&prober->regions, prober, RECORD_PROBE_RESULTS);
-	monitor_set_init(&prober->addresses, prober, RECORD_REACH);
-	monitor_set_init(&prober->local, prober, RECORD_REACH);
+	monitor_set_init(&prober->addresses, prober);
+	monitor_set_init(&prober->local, prober);
 	buf_init(&prober->local_results, ARENA_BYTES);
 	for (size_t i = 0; i < N_QUEUES; i++) {
 		struct probe_queue *queue = &prober->queues[i];
@@ -649,7 +567,6 @@ void prober_free(struct prober *prober)
 {
 	if (!prober)
 		return;
-	monitor_set_fini(&prober->regions);
 	monitor_set_fini(&prober->addresses);
 	monitor_set_fini(&prober->local);
 	buf_fini(&prober->local_results);
@@ -665,23 +582,34 @@ void prober_free(struct prober *prober)
 	OBJ_FREE(prober);
 }
 
-json_t *prober_to_json(const struct prober *prober)
+static void list_http_monitors(const struct monitor_set *set, json_t *list)
 {
-	json_t *list = json_array();
 	struct monitor *mon, *next;
 	char text[ADDR_TEXT_MAX];
 
-	if (!prober)
-		return list;
-	TABLE_FOREACH (prober->regions.monitors, mon, next) {
+	TABLE_FOREACH (set->monitors, mon, next) {
+		if (!mon->request || json_array_size(list) == MAX_LISTED_MONITORS)
+			continue;
 		json_t *failed =
-			mon->history.has_result ? json_integer(mon->n_failed_sent) : json_null();
+			mon->history.has_result
+				? json_integer(MIN(mon->history.n_failed, mon->history.fall))
+				: json_null();
 
 		json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:s, s:s}", "service",
-						      mon->request->service, "region",
-						      mon->target->region, "failed", failed,
-						      "address", addr_text(&mon->last.addr, text),
-						      "reason", mon->last.reason));
+						      mon->request->service, "region", mon->region,
+						      "failed", failed, "address",
+						      addr_text(&mon->addr, text), "reason",
+						      mon->reason));
 	}
+}
+
+json_t *prober_to_json(const struct prober *prober)
+{
+	json_t *list = json_array();
+
+	if (!prober)
+		return list;
+	list_http_monitors(&prober->addresses, list);
+	list_http_monitors(&prober->local, list);
 	return list;
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prober: runs this member's share of the probes that the GTMs request, of regions and of single
- * addresses, and publishes the results (docs/guides/dns/probes.md). It runs on the control thread
- * of an edge or a GTM.
+ * prober: runs this member's share of the probes that the GTMs request, and publishes
+ * the results (docs/guides/dns/probes.md). It runs on the control thread of an edge or a GTM.
  */
 #pragma once
 
@@ -11,10 +10,11 @@
 #include "core/event/loop.h"
 
 enum {
-	PROBER_MAX_CONNECTIONS = 256, /* of region probes, and again of half-open connects */
+	PROBER_MAX_CONNECTIONS = 256, /* of HTTP probes, and again of half-open connects */
 	PROBER_MAX_TCP_PER_S = 1000,
-	PROBER_MAX_HANDSHAKES_PER_S =
-		50, /* one takes milliseconds, and the thread has other work */
+	/* A TLS handshake takes milliseconds, and the thread has other work. */
+	PROBER_MAX_HTTP_PER_S = 100,
+	PROBER_MAX_CLIENT_PER_S = 50,
 	/* Of configured local probes, and again of local default probes: */
 	PROBER_MAX_LOCAL_CONNECTIONS = 4096,
 	PROBER_MAX_LOCAL_PER_S = 2000,
@@ -23,8 +23,8 @@ enum {
 
 struct prober;
 
-/* Publishes this member's RECORD_PROBE_RESULTS or RECORD_REACH; `bytes` is borrowed for the call.
- * It is never called from inside a prober function. Errors are retried. */
+/* Publishes this member's RECORD_REACH; `bytes` is borrowed for the call. It is never called from
+ * inside a prober function. Errors are retried. */
 typedef int (*prober_fn)(enum record_kind record, struct span bytes, void *arg);
 
 /* Errors: -ENOMEM. */
@@ -46,5 +46,5 @@ void prober_local_end(struct prober *prober);
 /* All their results as of the last RECORD_REACH, which has only some. Borrowed until the next. */
 struct reach_results prober_local_results(const struct prober *prober);
 
-/* Returns the targets and their results for /status, owned by the caller. Accepts NULL. */
+/* Returns the HTTP probes and their results for /status, owned by the caller. Accepts NULL. */
 json_t *prober_to_json(const struct prober *prober);

@@ -9,82 +9,6 @@
 
 #include "cluster/model/thresholds.h"
 
-/* ---- assigning regions ---- */
-
-struct region_selection {
-	struct monitor_set *set;
-	struct vantage *vantage;
-	size_t n_left_out;
-};
-
-static void on_region_probe_request(const struct probe_request *request, void *arg)
-{
-	struct region_selection *selection = arg;
-
-	for (size_t i = 0; i < request->n_targets; i++) {
-		const char *region = request->targets[i]->region;
-		uint64_t key = hash_fixed(span_str(region), hash_keyed(span_str(request->service)));
-		struct monitor *mon = monitor_find(selection->set, key);
-
-		if ((mon && mon->is_assigned) ||
-		    !vantage_is_selected(selection->vantage, request->service, region,
-					 request->n_vantage_points))
-			continue;
-		if (!mon && TABLE_COUNT(selection->set->monitors) < MAX_REGION_MONITORS)
-			mon = monitor_new(selection->set, key);
-		if (!mon) {
-			selection->n_left_out++;
-			continue;
-		}
-		mon->is_assigned = true;
-		mon->request = request;
-		mon->target = request->targets[i];
-		mon->interval_ms = request->interval_ms;
-		mon->timeout_ms = request->timeout_ms;
-	}
-}
-
-static uint64_t hash_probe_requests(const struct view *view)
-{
-	uint64_t hash = 0;
-
-	for (size_t i = 0; i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-
-		if (vantage_is_eligible(view, member))
-			hash = hash_fixed(
-				member->records[RECORD_PROBE_REQUESTS],
-				hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), hash));
-	}
-	return hash;
-}
-
-/* If GTMs differ on a region's probe, the first by id wins. */
-static void assign_region_monitors(struct prober *prober, const struct view *view)
-{
-	struct monitor_set *set = &prober->regions;
-	struct region_selection selection = { .set = set };
-	uint64_t hash = hash_probe_requests(view);
-	struct span before = SPAN_NONE;
-
-	if (hash == set->inputs_hash || vantage_new(view, &selection.vantage) < 0)
-		return;
-	monitor_set_begin_update(set, hash);
-	for (size_t i = 0; i < view->n_members; i++) {
-		struct span record = view->members[i].records[RECORD_PROBE_REQUESTS];
-
-		if (record.len == 0 || !vantage_is_eligible(view, &view->members[i]) ||
-		    span_eq(record, before))
-			continue;
-		probe_requests_read(record, &set->arena, on_region_probe_request, &selection);
-		before = record;
-	}
-	vantage_free(selection.vantage);
-	metric_set(prober->metrics, REGION_TARGETS, monitor_set_end_update(set));
-	if (selection.n_left_out > 0)
-		LOG_WARN("probe.too_many", kv_uint("left_out", selection.n_left_out));
-}
-
 /* ---- assigning addresses ---- */
 
 static bool port_may_refuse(const struct public_ports *ports, uint16_t port)
@@ -128,8 +52,7 @@ static struct monitor *assign_address_monitor(struct monitor_set *set,
 	mon->request = assigned->request;
 	mon->interval_ms = check ? check->interval_ms : REACH_INTERVAL_MS;
 	mon->timeout_ms = check ? check->timeout_ms : REACH_TIMEOUT_MS;
-	mon->steady_interval_ms =
-		mon->interval_ms * (mon->request && target->has_default_probe ? RELAXED_FACTOR : 1);
+	mon->history.fall = mon->request ? REACH_FALL : 0;
 	return mon;
 }
 
@@ -153,7 +76,8 @@ static void finish_address_assignment(struct monitor_set *set)
 {
 	struct prober *prober = set->prober;
 
-	set->n_assigned = monitor_set_end_update(set);
+	monitor_set_end_update(set);
+	metric_set(prober->metrics, HTTP_TARGETS, prober->addresses.n_http + prober->local.n_http);
 	metric_set(prober->metrics, ADDRESS_TARGETS,
 		   prober->addresses.n_assigned + prober->local.n_assigned);
 }
@@ -205,7 +129,6 @@ void prober_local_add(struct prober *prober, const struct reach_target *target, 
 
 	if (!mon || !check)
 		return;
-	mon->steady_interval_ms = mon->interval_ms;
 	mon->host_key = target->host_key ? target->host_key ^ check->local_id : 0;
 	mon->is_inverted = check->is_inverted;
 	mon->history.fall = check->fall;
@@ -313,7 +236,6 @@ void prober_set_view(struct prober *prober, const struct view *view)
 	MUST(prober->kind == PROBER_KIND);
 	prober->sender.secret = probe_proof_secret(view);
 	assign_address_monitors(prober, view);
-	assign_region_monitors(prober, view);
 	if (prober->local.monitors)
 		mark_disputed_monitors(prober, view);
 }

@@ -23,8 +23,8 @@
 #define RUN_KIND     OBJ_KIND('p', 'r', 'u', 'n')
 
 enum {
-	MAX_REGION_MONITORS = 1024,
-	BURST_MS = 100, /* of the rate limits */
+	MAX_LISTED_MONITORS = 1024, /* in /status */
+	BURST_MS = 100,             /* of the rate limits */
 	LOCAL_BURST_MS = 20,
 	BATCH_MS = 50, /* results that change together are published together */
 	RETRY_MS = 10000,
@@ -34,12 +34,12 @@ enum {
 };
 
 enum {
-	REGION_PROBES,
-	REGION_FAILED,
-	REGION_INCONCLUSIVE,
-	REGION_DELAYED,
-	REGION_TARGETS,
-	REGION_FAILING,
+	HTTP_PROBES,
+	HTTP_FAILED,
+	HTTP_INCONCLUSIVE,
+	HTTP_DELAYED,
+	HTTP_TARGETS,
+	HTTP_FAILING,
 	ADDRESS_PROBES,
 	ADDRESS_FAILED,
 	ADDRESS_TARGETS,
@@ -48,7 +48,6 @@ enum {
 };
 
 enum queue_kind {
-	QUEUE_REGION,
 	QUEUE_TCP,
 	QUEUE_HTTP,
 	QUEUE_CLIENT,
@@ -79,8 +78,6 @@ struct probe_run {
 	struct monitor *mon;
 	struct probe_queue *queue;
 	mono_t began_at;
-	size_t n_connections;
-	bool probes_all; /* addresses of its region */
 	struct http_probe *http;
 	struct loop_timer halfway; /* to the timeout of an HTTP probe */
 	bool has_stalled;          /* this process did not run from then until the timeout */
@@ -96,34 +93,30 @@ struct monitor {
 	struct monitor_set *set;
 	bool is_assigned;
 	const struct probe_request *request; /* in the set's arena; NULL: not an HTTP probe */
-	uint32_t interval_ms, steady_interval_ms, timeout_ms;
+	uint32_t interval_ms, timeout_ms;
 	struct loop_timer due, expiry;
 	struct probe_queue *waits_in; /* NULL: not waiting */
 	TAILQ_ENTRY(monitor) link;
 	LIST_HEAD(, probe_run) runs;
 	size_t n_runs;
-	struct probe_history history; /* a region uses only has_result and n_failed */
-	/* Of an address: */
+	struct probe_history history;
 	struct addr addr;
 	char host[OFFER_HOST_MAX], region[VIEW_NAME_MAX];
 	bool may_refuse;   /* see OFFER_MAY_REFUSE */
 	uint64_t host_key; /* the same for one local probe at all addresses of a host name; or 0 */
 	bool is_inverted;
-	bool is_disputed; /* another GTM reports that this local probe fails */
-	bool is_blind;    /* it gets no result, which has been logged */
-	/* Of a region: */
-	const struct probe_target *target; /* in the set's arena; NULL: an address */
-	struct http_probe_result last;     /* zeroed: none yet */
-	uint32_t n_failed_sent;
+	bool is_disputed;                   /* another GTM reports that this local probe fails */
+	bool is_blind;                      /* it gets no result, which has been logged */
+	bool is_failing;                    /* of an HTTP probe; likewise */
+	char reason[HTTP_PROBE_REASON_MAX]; /* of its last failure, until it passes */
 };
 
-/* The monitors whose results share a gossip record. */
+/* The gossiped or the local monitors. */
 struct monitor_set {
 	struct prober *prober;
-	enum record_kind record;
 	struct monitor *monitors;
 	uint64_t inputs_hash; /* of the inputs that selected them */
-	int64_t n_assigned;
+	int64_t n_assigned, n_http;
 	struct arena arena;
 	struct loop_timer publish;
 };
@@ -137,8 +130,7 @@ struct prober {
 	struct tls_context *tls;
 	struct metric_block *metrics;
 	struct rng rng;
-	struct monitor_set regions, addresses;
-	struct monitor_set local; /* shares the record of `addresses` */
+	struct monitor_set addresses, local;
 	struct buf local_results; /* of struct reach_result */
 	size_t n_local_published;
 	uint64_t disputes_hash;
@@ -161,5 +153,5 @@ struct monitor *monitor_new(struct monitor_set *set, uint64_t key);
 void monitor_free(struct monitor_set *set, struct monitor *mon);
 void monitor_set_publish_soon(struct monitor_set *set);
 void monitor_set_begin_update(struct monitor_set *set, uint64_t inputs_hash);
-int64_t monitor_set_end_update(struct monitor_set *set);
+void monitor_set_end_update(struct monitor_set *set);
 void prober_check_route(void *arg); /* a timer callback, with the prober */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * vantage_points: region and address probes both use rendezvous hashing in rounds. Each region's
- * best score forms the first round, its second best the next. A member that joins or leaves thus
- * moves little but its own share.
+ * vantage_points: rendezvous hashing in rounds. Each region's best score forms the first round, its
+ * second best the next. A member that joins or leaves thus moves little but its own share.
  */
 #include "daemon/probe/vantage_points.h"
 
@@ -42,7 +41,7 @@ static int compare_point_regions(const void *a, const void *b)
 	return strcmp(x->member->region, y->member->region);
 }
 
-/* Like vantage_new(), but limited to the members for which `is_able` is true. */
+/* The eligible members for which `is_able` is true. */
 static int vantage_new_among(const struct view *view,
 			     bool (*is_able)(const struct view_member *member),
 			     struct vantage **ret_vantage)
@@ -54,8 +53,7 @@ static int vantage_new_among(const struct view *view,
 		return err_new(-ENOMEM);
 	struct vantage_point *points = vantage->points;
 	for (size_t i = 0; i < view->n_members; i++) {
-		if (vantage_is_eligible(view, &view->members[i]) &&
-		    (!is_able || is_able(&view->members[i])))
+		if (vantage_is_eligible(view, &view->members[i]) && is_able(&view->members[i]))
 			points[vantage->n++].member = &view->members[i];
 	}
 	qsort(points, vantage->n, sizeof(*points), compare_point_regions);
@@ -70,19 +68,9 @@ static int vantage_new_among(const struct view *view,
 	return 0;
 }
 
-int vantage_new(const struct view *view, struct vantage **ret_vantage)
+static void score_vantage_points(struct vantage *vantage, const char *shard, const char *region)
 {
-	return err_pass(vantage_new_among(view, NULL, ret_vantage));
-}
-
-void vantage_free(struct vantage *vantage)
-{
-	free(vantage);
-}
-
-static void score_vantage_points(struct vantage *vantage, const char *service, const char *region)
-{
-	uint64_t seed = hash_fixed(span_str(service), hash_fixed(span_str(region), 0));
+	uint64_t seed = hash_fixed(span_str(shard), hash_fixed(span_str(region), 0));
 
 	for (size_t i = 0; i < vantage->n; i++) {
 		struct vantage_point *point = &vantage->points[i];
@@ -100,14 +88,14 @@ static void score_vantage_points(struct vantage *vantage, const char *service, c
 }
 
 /* Returns how many members rank before this one, or SIZE_MAX if it is never chosen. */
-static size_t vantage_rank(struct vantage *vantage, const char *service, const char *region)
+static size_t vantage_rank(struct vantage *vantage, const char *shard, const char *region)
 {
 	const struct vantage_point *self = vantage->self;
 	size_t n_before = 0;
 
 	if (!self)
 		return SIZE_MAX;
-	score_vantage_points(vantage, service, region);
+	score_vantage_points(vantage, shard, region);
 	for (size_t i = 0; i < vantage->n; i++) {
 		const struct vantage_point *point = &vantage->points[i];
 
@@ -115,12 +103,6 @@ static size_t vantage_rank(struct vantage *vantage, const char *service, const c
 							: point->score < self->score;
 	}
 	return self->round == NO_ROUND ? SIZE_MAX : n_before;
-}
-
-bool vantage_is_selected(struct vantage *vantage, const char *service, const char *region,
-			 uint32_t n_points)
-{
-	return vantage_rank(vantage, service, region) < n_points;
 }
 
 /* ---- address probes ---- */
@@ -142,11 +124,13 @@ struct chooser {
 	struct vantage *vantages[N_FAMILIES];
 	struct buf classes[N_CLASSES]; /* of struct assigned */
 	size_t n_found, n_http;
+	bool is_gtm;
 	/* For the current request: */
 	const struct reach_request *request;
 	const struct probe_request *http_requests[REACH_MAX_CHECKS];
 	uint8_t ranks[REACH_MAX_REGIONS][N_FAMILIES][N_SHARDS]; /* plus 1; 0: not computed yet */
 	uint64_t sampled_regions;
+	uint8_t n_silent[REACH_MAX_REGIONS][REACH_MAX_CHECKS]; /* that it probes as a GTM */
 };
 
 static bool read_member_reach(const struct view *view, const struct view_member *member,
@@ -183,8 +167,20 @@ static bool is_assigned_here(struct chooser *chooser, const struct reach_target 
 					       chooser->request->regions[target->region].name);
 		*rank = (uint8_t)(1 + MIN(position, (size_t)PROBE_MAX_VANTAGE_POINTS));
 	}
-	return *rank <=
-	       (check && !check->is_http ? check->n_vantage_points : DEFAULT_PROBE_VANTAGE_POINTS);
+	return *rank <= (check ? check->n_vantage_points : DEFAULT_PROBE_VANTAGE_POINTS);
+}
+
+/* Another member's view may lack a silent edge, so each GTM probes a few of them itself. */
+static bool takes_silent_target(struct chooser *chooser, const struct reach_target *target)
+{
+	if (!target->is_silent || !chooser->is_gtm || addr_ip(&target->addr).len != 4)
+		return false;
+	uint8_t *n = &chooser->n_silent[target->region][target->check - chooser->request->checks];
+
+	if (*n == SILENT_ADDRESSES)
+		return false;
+	++*n;
+	return true;
 }
 
 static void sample_ipv6(struct chooser *chooser, const struct reach_target *target)
@@ -213,8 +209,9 @@ static void on_reach_target(const struct reach_target *target, void *arg)
 	struct buf *list = &chooser->classes[class];
 	if (is_v6)
 		sample_ipv6(chooser, target);
-	if (!target->is_probed || (is_http && !assigned.request) ||
-	    !is_assigned_here(chooser, target, is_v6))
+	if (!(target->is_probed || target->is_silent) || (is_http && !assigned.request))
+		return;
+	if (!takes_silent_target(chooser, target) && !is_assigned_here(chooser, target, is_v6))
 		return;
 	chooser->n_found++;
 	chooser->n_http += is_http;
@@ -246,6 +243,7 @@ static void assign_request(struct chooser *chooser, const struct view_member *gt
 	chooser->assignment->is_requested = true;
 	memset(chooser->http_requests, 0, sizeof(chooser->http_requests));
 	memset(chooser->ranks, 0, sizeof(chooser->ranks));
+	memset(chooser->n_silent, 0, sizeof(chooser->n_silent));
 	chooser->sampled_regions = 0;
 	probe_requests_read(gtm->records[RECORD_PROBE_REQUESTS], chooser->arena,
 			    on_http_check_request, chooser);
@@ -307,6 +305,7 @@ int assignment_make(const struct view *view, struct arena *arena, struct assignm
 	*assignment = (struct assignment){ .n = 0 };
 	if (!self || !vantage_is_eligible(view, self))
 		return 0;
+	chooser.is_gtm = self->roles & ROLE_GTM;
 	for (size_t i = 0; i < N_CLASSES; i++)
 		buf_init(&chooser.classes[i], REACH_MAX_RESULTS * sizeof(struct assigned));
 	int r = vantage_new_among(view, probes_ipv4, &chooser.vantages[0]);
@@ -317,7 +316,7 @@ int assignment_make(const struct view *view, struct arena *arena, struct assignm
 		r = merge_target_classes(&chooser);
 	}
 	for (size_t i = 0; i < N_FAMILIES; i++)
-		vantage_free(chooser.vantages[i]);
+		free(chooser.vantages[i]);
 	for (size_t i = 0; i < N_CLASSES; i++)
 		buf_fini(&chooser.classes[i]);
 	return err_pass(r);
@@ -378,6 +377,8 @@ uint64_t assignment_edges_hash(const struct view *view, bool has_checks)
 		if (member_is_known_live(member))
 			hash = hash_edge_targets(member, has_checks,
 						 hash + (member->gossip_role == GOSSIP_LOCAL));
+		else if (has_checks && member->state != MEMBER_LEFT)
+			hash = ~hash_edge_targets(member, has_checks, hash);
 	}
 	return hash;
 }

@@ -48,9 +48,9 @@ static const struct conf_key probe_keys[] = {
 	CONF_BOOL    (struct probe_conf, invert, "false", "Counts a failed probe as passed, and a passed one as failed."),
 	CONF_COUNT   (struct probe_conf, fall, 1, 10, "3", "The number of consecutive failures after which an address is down (failure threshold)."),
 	CONF_COUNT   (struct probe_conf, rise, 1, 10, "2", "The number of consecutive successes after which it is up again."),
-	CONF_DURATION(struct probe_conf, "interval", interval_ms, PROBE_MIN_MS, PROBE_MAX_MS, "1s", "The time between two probes from one vantage point to one region or address."),
+	CONF_DURATION(struct probe_conf, "interval", interval_ms, PROBE_MIN_MS, PROBE_MAX_MS, "1s", "The time between two probes from one vantage point to one address."),
 	CONF_DURATION(struct probe_conf, "timeout", timeout_ms, PROBE_MIN_MS, PROBE_MAX_MS, "2s", "How long a probe waits for the connection, the TLS handshake and the response together. Allow for the most distant vantage point."),
-	CONF_COUNT   (struct probe_conf, vantage_points, 1, PROBE_MAX_VANTAGE_POINTS, "5", "The number of members that probe each region as a whole, or each address with `scheme: tcp`. They are chosen from as many other regions as possible."),
+	CONF_COUNT   (struct probe_conf, vantage_points, 1, PROBE_MAX_VANTAGE_POINTS, "3", "The number of members that probe each address. They are chosen from as many other regions as possible."),
 	CONF_BOOL    (struct probe_conf, verify, "true", "Verifies the server's certificate and host name. A probe fails if the verification fails."),
 	CONF_PATH    (struct probe_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file of at most 8 KiB with the CA certificates to trust. The GTM sends it to the vantage points. Without it, they use their system's CAs."),
 	CONF_END
@@ -423,12 +423,12 @@ static void check_probe_limits(struct conf *conf, const struct probe_plan *plan)
 			  "`addresses` and "
 			  "`static_addresses` take more than %d KiB in gossip; use fewer of them",
 			  REACH_MAX_REQUEST_BYTES / 1024);
-	if (round(plan->gossiped_per_s) > PROBER_MAX_HANDSHAKES_PER_S)
+	if (round(plan->gossiped_per_s) > PROBER_MAX_HTTP_PER_S)
 		conf_warn(conf, &plan->gtm->dns.zones,
 			  "the HTTP probes of endpoints and static addresses need %.0f requests a "
 			  "second, but a vantage point sends at most %d, so failover may be "
 			  "slower: set a longer `probe.interval`",
-			  plan->gossiped_per_s, PROBER_MAX_HANDSHAKES_PER_S);
+			  plan->gossiped_per_s, PROBER_MAX_HTTP_PER_S);
 	(void)reach_targets_each(&plan->request, &no_members, 0, on_probe_load_target, &loads);
 	struct probe_load *all = (void *)loads.at;
 	size_t n = loads.len / sizeof(*all);

@@ -2,14 +2,13 @@
  *
  * probe_plan: gossip gives a probe more vantage points, but carries only a service's probe, only
  * the settings that every release knows, and only a few hundred. Services with edges or static
- * addresses get that space first, because they also need region probes.
+ * addresses get that space first.
  */
 #include "gtm/conf/probe_plan.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "daemon/probe/vantage_points.h"
-#include "gtm/conf/probe_target_select.h"
 #include "gtm/health/nested_health.h"
 
 enum {
@@ -95,8 +94,7 @@ static void find_standbys(struct probe_plan *plan, struct planned_service *servi
 					  endpoints->hosts[i - endpoints->n_addresses].name);
 		bool is_nested = child >= 0 && (size_t)child < n_names;
 
-		if (is_nested || options->is_unprobed || options->probe)
-			service->mixed_regions |= region_bit(region);
+		service->is_mixed |= is_nested || options->is_unprobed || options->probe;
 		service->has_plain_endpoint |= !options->is_unprobed && !options->probe;
 		service->has_standby |= is_nested || options->is_unprobed;
 		if (is_nested && !options->ignores_target_health && !options->is_unprobed)
@@ -274,7 +272,7 @@ static void plan_service_probes(struct probe_plan *plan, struct planned_service 
 	const struct probe_conf *probe = &service->lead->probe;
 	bool is_probed = probe->set || plan->gtm->steering.default_probe;
 	/* The default probe and the endpoints' own probes are not compared with each other. */
-	bool has_standby = service->has_standby || (service->mixed_regions && !probe->set);
+	bool has_standby = service->has_standby || (service->is_mixed && !probe->set);
 	bool own_has_standby =
 		service->has_standby ||
 		(!probe->set && (service->edge_regions || service->has_plain_endpoint));
@@ -373,13 +371,8 @@ static void choose_gossiped(struct probe_plan *plan)
 			offer_to_gossip(plan, service, n_checks > REACH_MAX_CHECKS, &use);
 	}
 	TABLE_FOREACH (plan->services, service, next) {
-		if (service->edge_regions)
-			continue;
-		if (plan->gtm->cluster.set)
+		if (!service->edge_regions && plan->gtm->cluster.set)
 			offer_to_gossip(plan, service, n_checks > REACH_MAX_CHECKS, &use);
-		else if (service->check.is_http && n_checks <= REACH_MAX_CHECKS &&
-			 !probe_conf_is_local(&service->lead->probe))
-			plan->gossiped[plan->n_gossiped++] = service; /* only its region probes */
 	}
 }
 
@@ -421,19 +414,22 @@ static bool divide_probes(struct probe_plan *plan, struct reach_check *local_che
 /* Errors: -ENOMEM, -EMSGSIZE. */
 static int pack_gossiped(struct probe_plan *plan, struct reach_check *local_checks)
 {
-	CLEANUP(buf_fini) struct buf regions;
-	size_t n_left_out = 0, n_results = 0;
+	struct probe_request http[REACH_MAX_CHECKS];
+	size_t n_http = 0, n_results = 0;
 
-	buf_init(&regions, GOSSIP_RECORD_MAX_BYTES);
+	for (size_t i = 0; i < plan->n_gossiped; i++) {
+		n_results += count_service_targets(plan, plan->gossiped[i]);
+		if (plan->gossiped[i]->check.http)
+			http[n_http++] = *plan->gossiped[i]->check.http;
+	}
 	buf_reset(&plan->packed);
+	buf_reset(&plan->packed_http);
 	int r = divide_probes(plan, local_checks)
 			? reach_request_pack(&plan->request, &plan->packed)
 			: 0;
-	if (r == 0)
-		r = probe_requests_pack_regions(plan, NULL, NULL, &regions, &n_left_out);
-	for (size_t i = 0; i < plan->n_gossiped; i++)
-		n_results += count_service_targets(plan, plan->gossiped[i]);
-	if (r == 0 && (n_left_out || n_results > reach_record_capacity(plan->packed.len)))
+	if (r == 0 && n_http)
+		r = probe_requests_pack(http, n_http, &plan->packed_http);
+	if (r == 0 && n_results > reach_record_capacity(plan->packed.len))
 		return err_new(-EMSGSIZE);
 	return err_pass(r);
 }
@@ -484,6 +480,7 @@ int probe_plan_new_held(const struct gtm_conf *gtm, const struct target_set *tar
 	arena_init(&plan->arena, PLAN_BYTES);
 	buf_init(&plan->entries, PLAN_BYTES);
 	buf_init(&plan->packed, REACH_MAX_REQUEST_BYTES);
+	buf_init(&plan->packed_http, GOSSIP_RECORD_MAX_BYTES);
 	plan->request.n_regions = MIN(gtm->n_regions, (size_t)REACH_MAX_REGIONS);
 	for (size_t i = 0; i < plan->request.n_regions; i++)
 		plan->request.regions[i].name = gtm->regions[i].name;
@@ -502,6 +499,7 @@ void probe_plan_free(struct probe_plan *plan)
 		return;
 	TABLE_CLEAR(plan->services);
 	buf_fini(&plan->packed);
+	buf_fini(&plan->packed_http);
 	buf_fini(&plan->entries);
 	arena_fini(&plan->arena);
 	free(plan);

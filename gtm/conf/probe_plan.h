@@ -14,9 +14,9 @@ struct planned_service {
 	const struct gtm_steer_conf *lead;  /* its first name with a `probe`, or else its first */
 	const struct endpoints **endpoints; /* by region; NULL: none there */
 	region_set edge_regions;            /* those that it uses without endpoints */
-	region_set mixed_regions; /* with an endpoint that the service's probe does not test */
-	bool has_standby;         /* see reach_target */
-	bool has_plain_endpoint;  /* one without a `probe` key */
+	bool is_mixed;                      /* it has an endpoint that its probe does not test */
+	bool has_standby;                   /* see reach_target */
+	bool has_plain_endpoint;            /* one without a `probe` key */
 	bool is_gossiped;
 	struct reach_check check;      /* if it has a `probe` */
 	size_t first_entry, n_entries; /* in the request's `endpoints` */
@@ -33,6 +33,7 @@ struct probe_plan {
 	double gossiped_per_s;        /* their HTTP probes, except of edges */
 	struct reach_request request; /* with the local probes */
 	struct buf packed;            /* its gossiped part; empty: none */
+	struct buf packed_http;       /* the HTTP requests of that part */
 	bool is_too_large;            /* not even the regions fit in gossip */
 	struct buf entries;           /* of struct reach_endpoints */
 	struct arena arena;

@@ -132,7 +132,7 @@ static void on_local_target(const struct reach_target *target, void *arg)
 {
 	const struct local_assignment *to = arg;
 
-	if (target->local_key && target->is_probed && target->addr.len)
+	if (target->local_key && (target->is_probed || target->is_silent) && target->addr.len)
 		prober_local_add(to->prober, target,
 				 address_removal_is_out(to->removal, target->key) ||
 					 address_removal_is_out(to->removal, target->host_key));

@@ -6,7 +6,6 @@
  */
 #include "core/base/version.h"
 #include "daemon/probe/prober.h"
-#include "gtm/conf/probe_target_select.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/control_priv.h"
 
@@ -19,7 +18,6 @@ struct gtm_probes {
 	struct target_set *targets; /* likewise; may be NULL */
 	struct loop_timer review;
 	mono_t paused_until; /* no review is scheduled before this */
-	size_t n_left_out;
 };
 
 static int publish_to_local_view(struct gtm_control *control, enum record_kind record,
@@ -145,26 +143,27 @@ static bool has_address_targets(const struct gtm_probes *probes)
 	return plan->packed.len || plan->request.n_endpoints || plan->request.n_local_checks;
 }
 
-void gtm_probes_update(struct gtm_control *control)
+static int publish_http_requests(struct gtm_control *control)
 {
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
-	CLEANUP(buf_fini) struct buf requests;
-	struct endpoint_drains drains;
-	size_t n_left_out = 0;
+	struct span requests =
+		buf_span(&address_health_plan(control->probes->addresses)->packed_http);
 
-	overrides_list_drains(planner_overrides(control->planner), loop_now(control->loop),
-			      &drains);
-	buf_init(&requests, GOSSIP_RECORD_MAX_BYTES);
+	if (span_eq(requests, self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
+		return 0;
+	return err_pass(publish_probe_record(control, RECORD_PROBE_REQUESTS, requests));
+}
+
+void gtm_probes_update(struct gtm_control *control)
+{
+	const struct view *view = control->daemon.view;
 	int r = request_address_probes(control);
+
 	if (view)
 		prober_set_view(control->probes->prober, view);
 	if (r == 0)
-		r = probe_requests_pack_regions(address_health_plan(control->probes->addresses),
-						view, &drains, &requests, &n_left_out);
-	if (r == 0 &&
-	    !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
-		r = publish_probe_record(control, RECORD_PROBE_REQUESTS, buf_span(&requests));
+		r = publish_http_requests(control);
 	/* Saved verdicts apply from the first query on, which needs a view. */
 	if (r == 0 && !control->daemon.view && !control->initial->gtm->cluster.set &&
 	    has_address_targets(control->probes))
@@ -175,11 +174,6 @@ void gtm_probes_update(struct gtm_control *control)
 		LOG_WARN("probe.report", kv_err(r));
 		gtm_probes_schedule(control);
 	}
-	if (n_left_out > control->probes->n_left_out)
-		LOG_ERROR("probe.too_many", kv_uint("left_out", n_left_out),
-			  kv_str("then",
-				 "the last services of the configuration get no region probe"));
-	control->probes->n_left_out = n_left_out;
 }
 
 static void on_probes_timer(void *arg)

@@ -1,18 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steering_state_files: an override is on disk before the operator gets a response, and a failed
- * region before DNS shows it. The planner's parts include the time at which they were encoded, so
- * their changes are detected here.
+ * steering_state_files: an override is on disk before the operator gets a response. The planner's
+ * parts include the time at which they were encoded, so their changes are detected here.
  */
 #include "gtm/control/steering_state_files.h"
 
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/state/saved_state.h"
-#include "gtm/health/probe_hold.h"
 #include "gtm/steer/steer_clock.h"
 
-enum { WRITE_MS = 5 * 60 * 1000, ADMISSION_MS = 5000, HOLDS_MAX_BYTES = 16 * 1024 * 1024 };
+enum { WRITE_MS = 5 * 60 * 1000, ADMISSION_MS = 5000 };
 
 static struct {
 	struct loop *loop;
@@ -20,8 +18,7 @@ static struct {
 	struct planner *const *planner;
 	uint64_t overrides_revision, admission_hash; /* last saved */
 	mono_t admission_at;                         /* the next comparison */
-	bool has_holds_file;
-	enum saved_part parts[N_SAVED_PARTS]; /* the encoder's arguments */
+	enum saved_part parts[N_SAVED_PARTS];        /* the encoder's arguments */
 } steering;
 
 static bool encode_steering_part(void *part, struct buf *out)
@@ -57,34 +54,6 @@ static struct saved_state part_files[N_SAVED_PARTS] = {
 	[SAVED_LATENCY] = { .name = "steering.latency", STEERING_PART },
 };
 
-static bool encode_probe_holds(void *arg, struct buf *out)
-{
-	(void)arg;
-	probe_hold_save(*steering.planner, out);
-	steering.has_holds_file |= out->len > 0;
-	return steering.has_holds_file;
-}
-
-static int decode_probe_holds(void *arg, struct span bytes)
-{
-	(void)arg;
-	probe_hold_load(*steering.planner, bytes, loop_now(steering.loop));
-	return 0;
-}
-
-static struct saved_state holds_file = {
-	.name = "steering.down",
-	.file = &state_plain_cache,
-	.max_bytes = HOLDS_MAX_BYTES,
-	.encode = encode_probe_holds,
-	.decode = decode_probe_holds,
-	.unread = { LOG_LEVEL_WARN, "steer.unread",
-		    "cannot read the steering state; it is rebuilt from probe results" },
-	.unsaved = { LOG_LEVEL_WARN, "steer.unsaved",
-		     "cannot save the steering state; after a restart, regions are up until their "
-		     "probes fail again" },
-};
-
 void steering_files_open(struct loop *loop, struct gtm_config *const *config,
 			 struct planner *const *planner)
 {
@@ -96,7 +65,6 @@ void steering_files_open(struct loop *loop, struct gtm_config *const *config,
 		steering.parts[part] = part;
 		(void)saved_state_open(&part_files[part], &steering.parts[part]);
 	}
-	steering.has_holds_file = saved_state_open(&holds_file, NULL) == 0;
 	steering.overrides_revision = planner_overrides(*planner)->revision;
 	steering.admission_at = mono_add_ms(loop_now(loop), ADMISSION_MS);
 }
@@ -105,13 +73,6 @@ void steering_files_close(void)
 {
 	for (size_t part = 0; part < N_SAVED_PARTS; part++)
 		saved_state_close(&part_files[part]);
-	saved_state_close(&holds_file);
-}
-
-void steering_files_save_holds(void)
-{
-	if (!saved_state_is_unsaved(&holds_file)) /* steering does not wait again for a bad disk */
-		(void)saved_state_commit(&holds_file);
 }
 
 void steering_files_update(void)
@@ -128,7 +89,6 @@ void steering_files_update(void)
 		saved_state_changed(&part_files[SAVED_ADMISSION]);
 	steering.admission_hash = hash;
 	steering.admission_at = mono_add_ms(loop_now(steering.loop), ADMISSION_MS);
-	saved_state_changed(&holds_file); /* a start or a reload may have ended some */
 }
 
 bool steering_files_lack_overrides(void)

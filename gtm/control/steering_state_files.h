@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steering_state_files: saves and restores the steering state: overrides, failed regions, admission
- * shares and latency. Errors are logged. Control thread.
+ * steering_state_files: saves and restores the steering state: overrides, admission shares and
+ * latency. Errors are logged. Control thread.
  */
 #pragma once
 
@@ -12,6 +12,5 @@
 void steering_files_open(struct loop *loop, struct gtm_config *const *config,
 			 struct planner *const *planner);
 void steering_files_close(void);
-void steering_files_save_holds(void);     /* before DNS shows a new decision */
 void steering_files_update(void);         /* after each step */
 bool steering_files_lack_overrides(void); /* their last save is running, or has failed */

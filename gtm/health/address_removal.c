@@ -41,6 +41,7 @@ struct target_group {
 	bool is_address, has_path_trouble;
 	bool responds; /* a cleartext or TLS probe has no trouble */
 	enum address_state state;
+	struct site_votes site; /* of a service in a region */
 };
 
 /* The state of a target that lasts between updates. A failed host name has one too. */
@@ -105,7 +106,8 @@ struct probes_update {
 	} path_voters[REACH_MAX_REGIONS][2];
 	unsigned n_gtms;      /* that can vote */
 	struct buf failing;   /* of struct unreachable_address */
-	uint64_t fingerprint; /* of these */
+	struct buf sites;     /* of struct site_votes */
+	uint64_t fingerprint; /* of both */
 	bool is_waiting;      /* time or load may change a result */
 	bool is_out_of_memory;
 };
@@ -238,7 +240,10 @@ static void on_probe_target(const struct reach_target *target, void *arg)
 	/* Edges and names may share an address. A gossiped probe has more vantage points. */
 	if (!chosen->is_probed || (chosen->local_key && !target->local_key && !target->edge))
 		*chosen = *target;
-	chosen->is_probed &= !chosen->edge || !update->view->is_isolated;
+	if (chosen->is_probed && chosen->edge && update->view->is_isolated) {
+		chosen->is_probed = false;
+		chosen->is_silent = chosen->check && chosen->check->is_http;
+	}
 	chosen->has_standby = has_standby;
 	chosen->region_name = update->request->regions[chosen->region].name;
 	if (target->endpoints && target->host_key)
@@ -262,7 +267,8 @@ static void count_target_votes(struct probes_update *update, struct reach_result
 		const struct reach_target *target = &at->target;
 
 		at->votes = &none;
-		if (!target->is_probed || (target->endpoints && target->endpoints->is_pending))
+		if (!(target->is_probed || target->is_silent) ||
+		    (target->endpoints && target->endpoints->is_pending))
 			continue;
 		struct address_votes *votes =
 			&target_group_get(update, target->local_key ?: target->key)->votes;
@@ -461,7 +467,7 @@ static bool fails_only_here(const struct probes_update *update, const struct pro
 static enum probe_peers_state compare_with_peers(const struct probes_update *update,
 						 const struct probed_target *at)
 {
-	bool may_be_loss = at->target.layer != LAYER_BASIC || at->votes->outcome == REACH_TIMEOUT;
+	bool may_be_loss = at->target.layer != LAYER_BASIC || reach_is_timeout(at->votes->outcome);
 
 	if (target_has_no_peers(at))
 		return PEERS_NONE;
@@ -694,7 +700,8 @@ static void evaluate_target(struct probes_update *update, struct probed_target *
 	bool was_out = probe_state_is_out(entry), is_probed = at->target.is_probed;
 	enum address_state state = at->votes->all.n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
 
-	remember_votes(update, at);
+	if (is_probed)
+		remember_votes(update, at);
 	enum probe_verdict verdict = is_probed ? judge_target(update, at) : VERDICT_UNKNOWN;
 	if (is_probed)
 		follow_verdict(update, at, verdict);
@@ -727,6 +734,18 @@ static void evaluate_target(struct probes_update *update, struct probed_target *
 
 /* ---- an update ---- */
 
+static void add_to_site(struct probes_update *update, const struct probed_target *at)
+{
+	uint64_t key = site_votes_key_of(&at->target);
+
+	if (!key || !(at->target.is_probed || at->target.is_silent))
+		return;
+	struct site_votes *site = &target_group_get(update, key)->site;
+
+	site->key = key;
+	site_votes_add(site, &at->target, &at->votes->all, probe_state_is_out(at->entry));
+}
+
 static int summarize_addresses(struct probes_update *update)
 {
 	struct address_removal *probes = update->probes;
@@ -736,20 +755,30 @@ static int summarize_addresses(struct probes_update *update)
 	struct target_group *group, *next;
 
 	memset(summary->n_addresses, 0, sizeof(summary->n_addresses));
-	TABLE_FOREACH (update->groups, group, next)
+	TABLE_FOREACH (update->groups, group, next) {
 		summary->n_addresses[group->state] += group->is_address;
+		if (!group->site.key)
+			continue;
+		buf_add(&update->sites, span_of(&group->site, sizeof(group->site)));
+		update->fingerprint += site_votes_hash(&group->site);
+	}
+	size_t n_sites = update->sites.len / sizeof(struct site_votes);
 	summary->update_at =
 		update->is_waiting ? mono_add_ms(update->now, REACH_INTERVAL_MS) : MONO_NEVER;
 	const struct reach_request *request = update->request;
 	for (size_t i = 0; n > 0 && i < request->n_checks + request->n_local_checks; i++)
 		update->fingerprint += hash_fixed(span_str(reach_check_at(request, i)->service), 0);
-	if (update->failing.failed)
+	if (update->failing.failed || update->sites.failed || update->is_out_of_memory)
 		return err_new(-ENOMEM);
 	if (update->fingerprint == probes->fingerprint)
 		return 0;
-	int r = n ? unreachable_new((void *)update->failing.at, n, request, &failed) : 0;
-	if (r < 0)
+	int r = n + n_sites ? unreachable_new((void *)update->failing.at, n, request, &failed) : 0;
+	if (failed)
+		r = unreachable_set_sites(failed, (void *)update->sites.at, n_sites);
+	if (r < 0) {
+		unreachable_unref(failed);
 		return err_pass(r);
+	}
 	unreachable_unref(summary->unreachable);
 	summary->unreachable = failed;
 	probes->fingerprint = update->fingerprint;
@@ -779,6 +808,7 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 
 	arena_init(&update.arena, SCRATCH_BYTES);
 	buf_init(&update.failing, SCRATCH_BYTES);
+	buf_init(&update.sites, SCRATCH_BYTES);
 	if (!reach_targets_each(request, view, 0, on_probe_target, &update) && !probes->is_capped) {
 		probes->is_capped = true;
 		LOG_WARN("probe.too_many", kv_uint("limit", REACH_MAX_CHECK_TARGETS),
@@ -793,14 +823,17 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 	}
 	int r = update.is_out_of_memory ? err_new(-ENOMEM) : 0;
 	if (r == 0) {
-		for (struct probed_target *at = update.candidates; at; at = at->next)
+		for (struct probed_target *at = update.candidates; at; at = at->next) {
 			evaluate_target(&update, at);
+			add_to_site(&update, at);
+		}
 		remember_host_failures(&update);
 		r = summarize_addresses(&update);
 	}
 	expire_targets(&update);
 	TABLE_CLEAR(update.groups);
 	buf_fini(&update.failing);
+	buf_fini(&update.sites);
 	arena_fini(&update.arena);
 	return err_pass(r);
 }

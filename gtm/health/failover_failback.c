@@ -34,28 +34,14 @@ const char *finding_text(enum finding finding)
 
 /* ---- at one moment ---- */
 
-/* A failure stands until the probe passes. A reload or a restart loses the votes for a moment. */
-static void judge_region_probe(const struct planner *planner, const struct planner_service *service,
-			       size_t region, const struct probe_health *votes, mono_t now)
+/* Edges that fall silent may get other vantage points, which need time for a first result. */
+static void update_site_votes(struct health_signals *signals, struct site_votes votes, mono_t now)
 {
-	struct planner_site *site = service->sites[region];
-	bool is_served =
-		votes->n_failed &&
-		unreachable_is_outvoted(planner->unreachable, planner->conf->regions[region].name);
-	enum probe_verdict verdict = probe_judge(votes, is_served);
-	bool stands = site->health.fails_probe || site->health.finding == FINDING_UNREACHABLE;
-
-	if (votes->n_troubled)
-		site->health.probe_failed_at = now;
-	if (verdict == VERDICT_UNKNOWN)
-		stands &= service->conf->has_probe &&
-			  mono_diff_ms(now, site->health.probe_failed_at) < SAME_OUTAGE_MS;
-	else if (verdict == VERDICT_PASSES)
-		stands &= votes->n_troubled == votes->n_ok + votes->n_failed;
-	site->signals.probes = *votes;
-	site->signals.verdict = verdict;
-	site->health.fails_probe =
-		verdict == VERDICT_FAILS || (stands && verdict != VERDICT_OUTVOTED);
+	signals->probes_expire_at = votes.has_votes ? MONO_NEVER
+						    : mono_min(signals->probes_expire_at,
+							       mono_add_ms(now, FIRST_VOTE_MS));
+	if (votes.has_votes || !mono_before(now, signals->probes_expire_at))
+		signals->probes = votes;
 }
 
 static enum finding finding_in_contact(const struct region_health *health,
@@ -65,26 +51,25 @@ static enum finding finding_in_contact(const struct region_health *health,
 		return signals->edges.n_draining ? FINDING_DRAINING : FINDING_GONE;
 	if (mono_before(health->healthy_at, now))
 		return signals->edges.any_stale ? FINDING_STALE : FINDING_UNHEALTHY;
-	return health->fails_probe ? FINDING_UNREACHABLE : FINDING_UP;
+	return FINDING_UP;
 }
 
 static enum finding finding_no_contact(const struct region_health *health,
 				       const struct health_signals *signals, mono_t now)
 {
 	const struct region_contact *contact = signals->contact;
-	const struct probe_health *votes = &signals->probes;
+	const struct site_votes *votes = &signals->probes;
 	bool is_silent = contact->state == CONTACT_SILENT;
 	/* Probe results lag behind edges that are known to have stopped. */
-	bool is_seen = !health->fails_probe && votes->n_ok > votes->n_credible &&
+	bool is_seen = votes->n_ok > votes->n_failed &&
 		       (is_silent || mono_diff_ms(now, contact->since) > SAME_OUTAGE_MS);
 
 	if (is_seen && !mono_before(health->healthy_at, now))
 		return FINDING_PROBES_ONLY;
 	if (!contact->is_held)
 		return is_silent ? FINDING_NO_LIVE_EDGE : FINDING_GONE;
-	/* A GTM that is cut off has only its own vote. */
-	if (signals->verdict == VERDICT_UNCONFIRMED && votes->n_credible)
-		return FINDING_UNREACHABLE;
+	if (votes->n_failed > votes->n_ok)
+		return FINDING_ADDRESSES_FAIL;
 	enum finding last = finding_in_contact(health, signals, now);
 	return finding_works(last) ? FINDING_LAST_KNOWN : last;
 }
@@ -117,13 +102,15 @@ static enum finding health_finding(struct region_health *health, const struct fa
 	if (finding_works(finding) && signals->edges.unreachable_pct &&
 	    signals->edges.share_pct < conf->min_share_pct)
 		finding = FINDING_ADDRESSES_FAIL;
+	if (finding_works(finding) && site_has_only_untested(&signals->probes))
+		finding = FINDING_ADDRESSES_FAIL;
 	if (signals->statics == FINDING_UNKNOWN)
 		return finding;
 	if (signals->statics == FINDING_DRAINED)
 		return signals->edges.bypasses_static ? finding : FINDING_DRAINED;
 	if (finding_works(finding) && (signals->has_static || signals->edges.bypasses_static))
 		return finding;
-	return health->fails_probe ? FINDING_UNREACHABLE : signals->statics;
+	return signals->statics;
 }
 
 /* ---- over time ---- */
@@ -196,8 +183,10 @@ bool site_health_is_steady(const struct planner_site *site, mono_t now)
 	const struct region_health *health = &site->health;
 	const struct region_contact *contact = site->signals.contact;
 
-	if (health->finding == FINDING_STARTING || health->is_probe_overruled ||
-	    (health->fails_probe && site->signals.verdict == VERDICT_UNKNOWN))
+	if (health->finding == FINDING_STARTING)
+		return false;
+	if (site->signals.probes.has_votes &&
+	    mono_before(site->signals.probes_expire_at, MONO_NEVER))
 		return false;
 	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= SAME_OUTAGE_MS)
 		return false;
@@ -219,8 +208,6 @@ static enum finding endpoints_finding(const struct planner_site *site, enum endp
 		return FINDING_DRAINED;
 	if (state < ENDPOINT_FAILING)
 		return FINDING_UNRESOLVED;
-	if (site->health.fails_probe)
-		return FINDING_UNREACHABLE;
 	return state == ENDPOINT_UP ? FINDING_ENDPOINTS : FINDING_ADDRESSES_FAIL;
 }
 
@@ -261,47 +248,17 @@ static void evaluate_endpoints(const struct planner *planner, struct planner_ser
 	site_apply_min_share(planner, site, endpoints, &signals, NULL);
 }
 
-/* The site's endpoints, or else the region's static addresses. */
-static struct endpoints listed_addresses(const struct planner *planner,
-					 const struct planner_service *service, size_t index)
-{
-	const struct endpoints *endpoints = planner_endpoints(service, index);
-	const struct steer_region_conf *region = &planner->conf->regions[index];
-
-	return endpoints ? *endpoints
-			 : (struct endpoints){ .addresses = region->static_addresses,
-					       .n_addresses = region->n_static_addresses };
-}
-
-/* A region probe goes to a few addresses, which `min_share` may allow to fail. The probes of each
- * address then decide, provided that they find a failure too, for which they get some time. */
-static bool address_probes_decide(const struct planner *planner,
-				  const struct planner_service *service, size_t region, mono_t now)
-{
-	const struct endpoints listed = listed_addresses(planner, service, region);
-	bool may_decide = mono_before(now, service->sites[region]->health.probe_waits_until);
-	size_t n[TARGET_N_FAMILIES] = { 0 };
-	const struct addr *addr;
-
-	for (size_t i = 0;
-	     (addr = endpoints_address(&listed, planner->targets, &planner->drains, i)); i++) {
-		if (endpoint_is_drained(&planner->drains, addr_ip(addr)))
-			continue;
-		n[addr_ip(addr).len == 4 ? TARGET_IPV4 : TARGET_IPV6]++;
-		may_decide |= unreachable_has(planner->unreachable, addr, service->conf->name);
-	}
-	return may_decide && (n[TARGET_IPV4] ?: n[TARGET_IPV6]) > PROBE_MAX_ADDRESSES / 2;
-}
-
 /* With `failback: manual`, IPv4 clients cannot leave a region without the others. */
 static bool site_is_drained_by_ipv4(const struct planner *planner,
 				    const struct planner_service *service, size_t region)
 {
 	if (!planner->drains.n || !service->conf->is_active_passive)
 		return false;
-	const struct endpoints listed = listed_addresses(planner, service, region);
+	const struct steer_region_conf *conf = &planner->conf->regions[region];
+	const struct endpoints statics = { .addresses = conf->static_addresses,
+					   .n_addresses = conf->n_static_addresses };
 
-	return endpoints_ipv4_is_drained(&listed,
+	return endpoints_ipv4_is_drained(planner_endpoints(service, region) ?: &statics,
 					 &(struct endpoint_signals){ .targets = planner->targets,
 								     .drains = &planner->drains });
 }
@@ -309,7 +266,6 @@ static bool site_is_drained_by_ipv4(const struct planner *planner,
 static void collect_findings(struct planner *planner, struct planner_service *service, mono_t now)
 {
 	size_t index = (size_t)(service - planner->services);
-	const struct probe_health *probes = planner->probes + index * planner->conf->n_regions;
 	region_set changed = site_changes_of(&planner->changes, index);
 	const struct endpoint_signals statics = { .failed = planner->unreachable,
 						  .service = service->conf->name,
@@ -325,20 +281,13 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 			overrides_for(&planner->overrides, service->conf->name, region->name, now);
 		if (service->conf->is_active_passive) /* its clients cannot be split */
 			site->override.permille = site->override.is_out ? 0 : ALL_PERMILLE;
-		/* The votes on the region leave out the addresses of nested names. */
-		bool is_nested = endpoints && nested_health_applies(endpoints, planner->targets);
-		bool did_fail = site->health.fails_probe || site->health.is_probe_overruled;
-		judge_region_probe(planner, service, i,
-				   is_nested ? &(struct probe_health){ 0 } : &probes[i], now);
-		if (site->health.fails_probe && !did_fail)
-			site->health.probe_waits_until = mono_add_ms(now, SAME_OUTAGE_MS);
-		site->health.is_probe_overruled =
-			site->health.fails_probe && address_probes_decide(planner, service, i, now);
-		site->health.fails_probe &= !site->health.is_probe_overruled;
-		planner->has_failed_probe |= site->health.fails_probe;
-		/* A standby answers no A queries, and a failed region probe has tried IPv6 too. */
-		site->signals.allows_ipv6_alone =
-			!service->conf->is_active_passive && !site->health.is_probe_overruled;
+		update_site_votes(
+			&site->signals,
+			unreachable_site(planner->unreachable, service->conf->name, region->name),
+			now);
+		/* A standby answers no A queries. */
+		site->signals.allows_ipv6_alone = !service->conf->is_active_passive &&
+						  !site_has_only_untested(&site->signals.probes);
 		bool is_drained = site_is_drained_by_ipv4(planner, service, i);
 		if (endpoints) {
 			evaluate_endpoints(planner, service, i, endpoints, is_drained);
@@ -487,10 +436,9 @@ int update_all_health(struct planner *planner, const struct view *view, mono_t n
 	active_passive_sync(planner, view, now);
 	overrides_list_drains(&planner->overrides, now, &planner->drains);
 	int r = nested_health_link(planner);
-	if (r == 0)
-		r = planner_activate(planner, view, now);
 	if (r < 0)
 		return err_pass(r);
+	planner_activate(planner, view, now);
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		planner->usages[i] =
 			signals_usage(planner->edges[i], &conf->regions[i], planner->unreachable);

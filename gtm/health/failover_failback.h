@@ -8,7 +8,6 @@
 
 #include "gtm/health/capacity_signals.h"
 #include "gtm/health/failback.h"
-#include "gtm/health/probe_votes.h"
 
 enum finding {
 #define FINDING(name, works, text) FINDING_##name,
@@ -30,10 +29,10 @@ static inline bool finding_has_endpoints(enum finding finding)
 struct health_signals {
 	const struct region_contact *contact;
 	struct edge_health edges; /* the last known, if the region is silent */
-	struct probe_health probes;
-	enum probe_verdict verdict; /* of `probes` */
-	enum finding statics;       /* as from endpoint_share_of_static() */
-	int share_pct;              /* of the endpoints or static addresses */
+	struct site_votes probes;
+	mono_t probes_expire_at; /* if their vantage points have withdrawn them */
+	enum finding statics;    /* as from endpoint_share_of_static() */
+	int share_pct;           /* of the endpoints or static addresses */
 	bool has_static;
 	bool allows_ipv6_alone; /* IPv6 may keep the region up once all IPv4 addresses fail */
 };
@@ -64,14 +63,11 @@ struct region_health { /* zero-initialized */
 	enum finding cause; /* of the last failure */
 	struct failback failback;
 	bool is_up, was_ever_up;
-	bool fails_probe;        /* by the verdict, or by an earlier one that still stands */
-	bool is_probe_overruled; /* it fails, but the probes of each address decide */
-	uint16_t permille;       /* of its clients that it may get */
-	int64_t outage_ms;       /* from `left_at` to the end of the last failure */
-	mono_t left_at;          /* when it last had all its clients */
-	mono_t healthy_at, probe_failed_at;
-	mono_t probe_waits_until; /* for the probes of each address to find its failure */
-	mono_t needed_until;      /* it returns at once if it recovers before this */
+	uint16_t permille; /* of its clients that it may get */
+	int64_t outage_ms; /* from `left_at` to the end of the last failure */
+	mono_t left_at;    /* when it last had all its clients */
+	mono_t healthy_at;
+	mono_t needed_until; /* it returns at once if it recovers before this */
 	struct standby_state standby;
 };
 

@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_votes: counts the vantage points' votes on regions and on single addresses, and gives
- * the verdict on either (docs/internals/health.md). Pure; any thread.
+ * probe_votes: counts the vantage points' votes on an address, and gives the verdict
+ * (docs/internals/health.md). Pure; any thread.
  */
 #pragma once
 
 #include "cluster/model/view.h"
 #include "cluster/records/address_probe_record.h"
-#include "cluster/records/region_probe_record.h"
-#include "gtm/policy/steer_conf.h"
 
-/* How the same probe does at the other addresses or regions. */
+/* How the same probe does at the other addresses. */
 enum probe_peers_state { PEERS_PASS, PEERS_TROUBLED, PEERS_FAIL, PEERS_NONE };
 
 struct probe_health {
@@ -50,10 +48,3 @@ struct address_votes {
 typedef struct address_votes *(*address_votes_fn)(uint64_t key, void *arg);
 void probe_votes_count_addresses(const struct view *view, struct reach_results local,
 				 address_votes_fn find, void *arg);
-
-/* Fills a zeroed array, indexed by service and then region. `view` may be NULL. */
-void signals_of_probes(const struct steer_conf *conf, const struct view *view,
-		       struct probe_health *ret_all);
-/* Changes whenever the result of signals_of_probes() may change. `view` may be NULL. */
-uint64_t probe_votes_hash(const struct view *view);
-bool probe_votes_equal(const struct probe_health *a, const struct probe_health *b);

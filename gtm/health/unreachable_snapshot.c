@@ -112,6 +112,17 @@ int unreachable_new(const struct unreachable_address *all, size_t n,
 	return 0;
 }
 
+int unreachable_set_sites(struct unreachable *set, const struct site_votes *sites, size_t n)
+{
+	set->sites = arena_take(&set->arena, (n + 1) * sizeof(*sites));
+	if (!set->sites)
+		return err_new(-ENOMEM);
+	for (set->n_sites = 0; set->n_sites < n; set->n_sites++)
+		set->sites[set->n_sites] = sites[set->n_sites];
+	qsort(set->sites, n, sizeof(*sites), compare_verdict_keys);
+	return 0;
+}
+
 struct unreachable *unreachable_ref(struct unreachable *set)
 {
 	if (set)
@@ -167,14 +178,16 @@ bool unreachable_lacks_http3(const struct unreachable *set, const struct addr *i
 	return false;
 }
 
-bool unreachable_is_outvoted(const struct unreachable *set, const char *region)
+struct site_votes unreachable_site(const struct unreachable *set, const char *service,
+				   const char *region)
 {
-	for (size_t i = 0; set && i < set->n; i++) {
-		if (set->all[i].state == UNREACHABLE_OUTVOTED &&
-		    strcmp(set->all[i].region, region) == 0)
-			return true;
-	}
-	return false;
+	if (!set || !set->n_sites)
+		return (struct site_votes){ 0 };
+	uint64_t key = site_votes_key(service, region);
+	const struct site_votes *site =
+		bsearch(&key, set->sites, set->n_sites, sizeof(*site), compare_verdict_keys);
+
+	return site ? *site : (struct site_votes){ 0 };
 }
 
 /* Other probes of a lossy address fail by chance. */

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "cluster/records/address_probe_record.h"
+#include "gtm/health/site_votes.h"
 
 enum unreachable_state {
 	UNREACHABLE_REMOVED,      /* left out of DNS answers */
@@ -46,12 +46,16 @@ struct unreachable {
 	size_t n, n_left_out;
 	const char **probed_services; /* sorted: those with an explicit probe */
 	size_t n_probed_services;
-	uint64_t *left_out; /* sorted hashes of an IP address and the probe that it fails */
+	uint64_t *left_out;       /* sorted hashes of an IP address and the probe that it fails */
+	struct site_votes *sites; /* sorted */
+	size_t n_sites;
 };
 
 /* Copies its arguments. Errors: -ENOMEM. */
 int unreachable_new(const struct unreachable_address *all, size_t n,
 		    const struct reach_request *request, struct unreachable **ret_set);
+/* Copies them, before the set is shared. Errors: -ENOMEM. */
+int unreachable_set_sites(struct unreachable *set, const struct site_votes *sites, size_t n);
 struct unreachable *unreachable_ref(struct unreachable *set);
 void unreachable_unref(struct unreachable *set);
 
@@ -66,8 +70,9 @@ bool unreachable_has(const struct unreachable *set, const struct addr *ip, const
 bool unreachable_has_own(const struct unreachable *set, const struct addr *ip,
 			 uint64_t endpoint_id);
 
-/* Whether clients outvote the probes of an address in the region. */
-bool unreachable_is_outvoted(const struct unreachable *set, const char *region);
+/* Zeros if the service has no HTTP probe there. */
+struct site_votes unreachable_site(const struct unreachable *set, const char *service,
+				   const char *region);
 /* Whether each address of the region that is left out for the service still passes some probes. */
 bool unreachable_is_lossy(const struct unreachable *set, const char *region, const char *service);
 

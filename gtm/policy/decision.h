@@ -15,16 +15,15 @@
 struct site_status {
 	struct admit_shares admits;
 	enum site_role role;
-	bool is_up;              /* also a healthy standby, although it admits no client */
-	bool is_healthy;         /* as site_is_healthy() */
-	bool is_out;             /* by an operator override */
-	bool is_partly_out;      /* an operator override limits its share of clients */
-	bool is_forced;          /* up regardless of edge health: all edges are answered */
-	bool uses_last_known;    /* use the edges of `intact` */
-	bool has_stopped;        /* its edges are known to have stopped */
-	bool keeps_excess;       /* it loses packets, but the other regions are full */
-	bool has_headroom;       /* enough for latency exploration */
-	bool is_probe_overruled; /* as in struct region_health */
+	bool is_up;           /* also a healthy standby, although it admits no client */
+	bool is_healthy;      /* as site_is_healthy() */
+	bool is_out;          /* by an operator override */
+	bool is_partly_out;   /* an operator override limits its share of clients */
+	bool is_forced;       /* up regardless of edge health: all edges are answered */
+	bool uses_last_known; /* use the edges of `intact` */
+	bool has_stopped;     /* its edges are known to have stopped */
+	bool keeps_excess;    /* it loses packets, but the other regions are full */
+	bool has_headroom;    /* enough for latency exploration */
 	enum finding finding;
 	const char *why;         /* why it is up or down; static text */
 	const char *why_limited; /* why it admits only some clients; NULL: it admits all */

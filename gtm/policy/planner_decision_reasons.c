@@ -98,7 +98,6 @@ static void fill_site_status(const struct planner *planner, const struct planner
 		site->finding == FINDING_LAST_KNOWN || site->finding == FINDING_PROBES_ONLY;
 	status->keeps_excess = site->keeps_excess;
 	status->has_stopped = site->signals.contact->state == CONTACT_GONE;
-	status->is_probe_overruled = site->health.is_probe_overruled;
 	status->finding = site->finding;
 	status->why = site_reason(site);
 	status->why_limited = limit_reason(site, status->admits);
@@ -107,9 +106,8 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	memcpy(&status->errors, &site->error_status, sizeof(status->errors));
 	status->is_error_limited =
 		status->why == requests_fail || status->why_limited == requests_fail;
-	const struct probe_health *votes = &site->signals.probes;
-	status->n_voters = (uint16_t)(votes->n_ok + votes->n_credible);
-	status->n_failing = (uint16_t)(votes->n_troubled - votes->n_failed + votes->n_credible);
+	status->n_voters = (uint16_t)(site->signals.probes.n_ok + site->signals.probes.n_failed);
+	status->n_failing = site->signals.probes.n_failed;
 	if (in_contact || status->uses_last_known) {
 		status->n_live = site->signals.edges.n_live;
 		status->n_works = site->signals.edges.n_works;

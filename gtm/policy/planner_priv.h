@@ -109,7 +109,6 @@ struct planner {
 	size_t n_dependencies;
 	bool has_fences;        /* on any name */
 	bool has_narrower_name; /* in any service with edges */
-	bool has_failed_probe;  /* a site's `fails_probe` is set, or has been */
 	struct nested_trees trees;
 	struct region_utilization utilizations[STEER_MAX_REGIONS]; /* in `decision` */
 
@@ -118,8 +117,7 @@ struct planner {
 	bool activates_all;          /* in the next step */
 	struct site_changes changes; /* the sites whose `signals.edges` is out of date */
 	struct edge_set *edges[STEER_MAX_REGIONS]; /* references; a silent region's last known */
-	struct probe_health *probes;               /* owned; as from signals_of_probes() */
-	uint64_t common_hash, probes_hash, admission_hash; /* of inputs, in the last step */
+	uint64_t common_hash, admission_hash;      /* of inputs, in the last step */
 };
 
 /* The names of a service agree on its endpoints in a region. NULL: it has none there. */
@@ -147,9 +145,9 @@ static inline struct planner_service *planner_next_active(const struct planner *
 	     (service) =                                                                           \
 		     planner_next_active(planner, (size_t)((service) - (planner)->services) + 1))
 
-/* Updates `changes`, `edges` and `probes`, and activates the services whose inputs have changed.
- * `view` may be NULL. Errors: -ENOMEM. */
-int planner_activate(struct planner *planner, const struct view *view, mono_t now);
+/* Updates `changes` and `edges`, and activates the services whose inputs have changed.
+ * `view` may be NULL. */
+void planner_activate(struct planner *planner, const struct view *view, mono_t now);
 /* After a complete step: marks the services that later steps may skip. */
 void planner_settle(struct planner *planner, mono_t now);
 /* Applies the skipped steps to a site of the service, or to a copy of one. */

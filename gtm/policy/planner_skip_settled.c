@@ -112,33 +112,6 @@ static bool find_edge_changes(struct planner *planner)
 	return has_new;
 }
 
-static int count_changed_probes(struct planner *planner, const struct view *view)
-{
-	const struct steer_conf *conf = planner->conf;
-	uint64_t hash = probe_votes_hash(view);
-
-	if (planner->probes && hash == planner->probes_hash)
-		return 0;
-	CLEANUP(free_drop)
-	struct probe_health *probes =
-		calloc(conf->n_services * conf->n_regions + 1, sizeof(*probes));
-	if (!probes)
-		return err_new(-ENOMEM);
-	signals_of_probes(conf, view, probes);
-	for (size_t k = 0; planner->probes && k < conf->n_services; k++) {
-		EACH_REGION (i, conf->services[k].evaluated) {
-			size_t at = k * conf->n_regions + i;
-
-			if (!probe_votes_equal(&probes[at], &planner->probes[at]))
-				activate_service(planner, k);
-		}
-	}
-	free(planner->probes);
-	planner->probes = TAKE(probes);
-	planner->probes_hash = hash;
-	return 0;
-}
-
 /* Error reports and other GTMs' limits can concern a service without load. */
 static void activate_reported(struct planner *planner, const struct view *view)
 {
@@ -184,14 +157,11 @@ static bool activate_dependents(struct planner *planner)
 	return has_spread;
 }
 
-int planner_activate(struct planner *planner, const struct view *view, mono_t now)
+void planner_activate(struct planner *planner, const struct view *view, mono_t now)
 {
 	uint64_t hash = hash_common_inputs(planner, now);
 	bool is_for_all = planner->activates_all || hash != planner->common_hash;
-	int r = count_changed_probes(planner, view);
 
-	if (r < 0)
-		return err_pass(r);
 	planner->common_hash = hash;
 	planner->activates_all = false;
 	bool has_changes = find_edge_changes(planner) || is_for_all || planner->changes.of_all;
@@ -205,5 +175,4 @@ int planner_activate(struct planner *planner, const struct view *view, mono_t no
 		activate_service(planner, planner->ejections.all[i].service);
 	while (activate_dependents(planner))
 		continue;
-	return 0;
 }

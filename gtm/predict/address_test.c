@@ -188,7 +188,7 @@ static bool edge_fails_test(struct address_test *test, const struct view_member 
 			run_test(test, &(struct reach_check){ .http = &request }, &target, header);
 		bool lacks_host = result.status == 421;
 
-		if (result.outcome == PROBE_PASSED || result.detail == REACH_TIMEOUT)
+		if (result.outcome == PROBE_PASSED || reach_is_timeout(result.detail))
 			return false;
 		if (result.detail != REACH_BAD_STATUS)
 			continue;

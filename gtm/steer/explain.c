@@ -197,11 +197,6 @@ static void explain_site(json_t *steps, const struct steer_region_conf *region,
 		add_explain_step(steps, "outside",
 				 "%s passes the probe from %d of %u vantage points", region->name,
 				 status->n_voters - status->n_failing, status->n_voters);
-	if (status->is_probe_overruled)
-		add_explain_step(steps, "outside",
-				 "that probe tests only some addresses of %s, so the probes of "
-				 "each address and min_share overrule it",
-				 region->name);
 	if (status->is_up && status->has_capacity)
 		add_explain_step(steps, "room",
 				 "%s is at %u%% utilization%s; projected after the TTL: %u%%",

@@ -132,33 +132,6 @@ def test_endpoints_stay_down_until_they_pass(site):
     until(lambda: site.at_primary() == set(names), "all names fail back")
 
 
-def test_a_region_that_failed_its_region_probe_stays_down(site):
-    """The region probe can fail before the address probes do. Deleting their file stands for that."""
-    gtm, primary = site.gtm, site.origins[PRIMARY]
-    primary.answers["/"] = plain("", "503 Service Unavailable")
-    site.steer({"static": {"service": "web", "probe": HTTP}})
-    gtm.start()
-
-    def crash_while_down():
-        until(lambda: "from other regions" in site.status("gtm-1")["steering"][0]["regions"][0]["why"], "the region is down")
-        gtm.kill()
-        for path in gtm.folder.rglob("steering.reachable"):
-            path.unlink()
-
-    crash_while_down()
-    n = len(primary.seen)
-    gtm.start()
-    site.stays_failed_over(lambda: len(primary.seen) > n + 6, "the probes fail again")
-    primary.answers.clear()
-    until(site.at_primary, "it passes")
-
-    primary.answers["/"] = plain("", "503 Service Unavailable")
-    crash_while_down()
-    site.steer({"static": {"service": "web"}})
-    gtm.start()
-    assert site.at_primary()
-
-
 @pytest.mark.parametrize("site", ["standalone"], indirect=True)
 def test_a_standby_without_a_result_does_not_bring_the_primary_back(site):
     primary, released = site.origins[PRIMARY], threading.Event()

@@ -40,15 +40,15 @@ class Probed(Cluster):
         for name in "gtm-1", "gtm-2":
             gtm = self.add_gtm(name)
             gtm.config["steering"] = SOON_BACK
-            steered(gtm)[0].update(ttl="1s", probe={"port": self.ports.https, "path": "/probe", "interval": "500ms",
+            steered(gtm)[0].update(ttl="1s", probe={"port": self.ports.https, "path": "/probe", "interval": "500ms", "vantage_points": 5,
                                                     "ca": str(self.authority.ca)})
         (folder / "openssl.cnf").write_text(NO_ECDSA)
         self.gtms["gtm-2"].prefix = ["env", f"OPENSSL_CONF={folder}/openssl.cnf"]
         for program in self.programs:
             program.write_config()
 
-    def sight(self, member: str, region: str) -> dict:
-        return {sight["region"]: sight for sight in self.status(member)["probes"]}[region]
+    def failures(self, member: str, region: str) -> set[int | None]:
+        return {probe["failed"] for probe in self.status(member)["probes"] if probe["region"] == region}
 
     def keeps_its_clients(self, region: str) -> list[bool]:
         return [self.region_for(CLIENTS[region], gtm) == region for gtm in self.gtms]
@@ -91,7 +91,7 @@ def started(tmp_path_factory):
 @pytest.fixture
 def cluster(started):
     for region in started.regions:
-        until(lambda: started.sight("gtm-1", region)["failed"] == 0, f"{region} is seen")
+        until(lambda: started.failures("gtm-1", region) == {0}, f"{region} is seen")
     return started.settle()
 
 
@@ -103,17 +103,14 @@ def test_edges_ask_other_regions_as_a_client_would(cluster):
 
 
 def test_one_vantage_point_alone_takes_nothing_out(cluster):
-    until(lambda: cluster.sight("gtm-2", FAR)["failed"] == 3, "one cannot shake hands")
+    until(lambda: cluster.failures("gtm-2", FAR) == {3}, "one cannot shake hands")
     cluster.stays_up(FAR)
 
 
 def test_one_silent_edge_is_not_its_region(cluster):
-    asked = cluster.sight("gtm-1", "eu-west")["address"]
-    seen = []
-    with stopped(next(edge for name, edge in cluster.edges.items() if cluster.https(name) == asked)):
-        until(lambda: seen.append(cluster.sight("gtm-1", "eu-west")) or seen[-1]["address"] != asked,
-              "the other one is asked")
-    assert {sight["failed"] for sight in seen} == {0}
+    with stopped(cluster.edges["eu-west-1"]):
+        until(lambda: cluster.state("eu-west-1")[0] == "dead", "it is dead", 180)
+        assert all(cluster.keeps_its_clients("eu-west"))
 
 
 def test_a_region_whose_gossip_is_silent_stays_up_while_it_serves(cluster):
@@ -150,13 +147,19 @@ def test_static_regions_are_probed(empty_cluster, has_cluster):
     cluster.origins[first].answers["/"] = plain("", "404 Not Found")
     assert answer() == [first]
 
-    steered(gtm)[0]["probe"] = {"scheme": "http", "port": cluster.ports.http, "statuses": ["2xx"], "interval": "100ms"}
+    steered(gtm)[0]["probe"] = {"scheme": "http", "port": cluster.ports.http, "interval": "100ms"}
     gtm.write_config()
     gtm.signal(signal.SIGHUP)
     until(lambda: answer() == [second], "it fails over")
     assert cluster.status("gtm-1")["probes"][0]["reason"] == "status 404"
-    cluster.origins[first].answers.clear()
+    cluster.origins[first].answers["/"] = plain("", "302 Found")
     until(lambda: answer() == [first], "and back", 60)
+
+    for origin in cluster.origins.values():
+        origin.answers["/"] = plain("", "401 Unauthorized")
+    until(lambda: [entry["in_dns"] for entry in cluster.status("gtm-1")["addresses"]["failing"]] == [True, True],
+          "a probe that fails everywhere removes nothing")
+    until(lambda: answer() == [first], "the primary stays")
     assert gtm.stop() == 0, gtm.log()
 
 

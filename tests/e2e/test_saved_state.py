@@ -233,9 +233,7 @@ class Gtm(Subject):
         config["dns"].update(workers=1, resolvers=[self.resolver.address])
         config["dns"]["zones"][0]["steer"] += [
             {"name": f"address.{ZONE_NAME}", "policy": "failover", "answers": 8, "probe": probe,
-             "endpoints": {"us-east": [self.first, self.standby]}},
-            {"name": f"region.{ZONE_NAME}", "policy": "failover", "service": "static", "probe": probe,
-             "regions": ["ap-southeast", "us-east"]}]
+             "endpoints": {"us-east": [self.first, self.standby]}}]
         with open(config["dns"]["zones"][0]["file"], "a") as zone:
             zone.write(f"target IN ALIAS {HOST}.\n")
 
@@ -263,10 +261,6 @@ class Gtm(Subject):
 
     def is_address_removed(self) -> bool:
         return self.answer("address") == [self.standby]
-
-    def is_region_down(self) -> bool:
-        (name,) = (name for name in self.ask("/status")["steering"] if name["name"].startswith("region."))
-        return any("from other regions" in region["why"] for region in name["regions"])
 
     def learn_target(self) -> None:
         self.resolver.records[HOST, "A"] = [TARGET]
@@ -379,7 +373,6 @@ ROWS = [
     Row("enrolments.json", Gtm, Gtm.note_enrolments, lambda gtm: gtm.first_seen() == gtm.seen, EDGE.encode(), is_slow=True),
     Row("targets.json", Gtm, Gtm.learn_target, lambda gtm: gtm.answer("target") == [TARGET], TARGET.encode()),
     Row("steering.reachable", Gtm, lambda gtm: gtm.fail_probes(gtm.first, gtm.is_address_removed), Gtm.is_address_removed),
-    Row("steering.down", Gtm, lambda gtm: gtm.fail_probes(gtm.second, gtm.is_region_down), Gtm.is_region_down),
     Row("steering.orders", Gtm, lambda gtm: gtm.ctl("override", "us-east", "up", "--reason", "new routers"),
         lambda gtm: "new routers" in gtm.ctl("override"), b"new routers", step=2, command="refused"),
     Row("drills.json", Gtm, lambda gtm: gtm.ask("/drill", "POST", do="open-incident", reason="INC-212"),

@@ -3,7 +3,6 @@
  * fuzz: a GTM's logbook, which holds the notes of gates and orders as other GTMs say them, too.
  * Whatever it says, there is an answer, and a logbook that can be read again.
  */
-#include "gtm/health/probe_hold.h"
 #include "tests/unit/gtm/policy/bridge.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -15,7 +14,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				   "failover, failback: manual");
 
 	(void)planner_load(bridge->pilot, span_of(data, size), bridge->moment);
-	probe_hold_load(bridge->pilot, span_of(data, size), bridge->moment.now);
 	bridge->edges[DUBLIN].load_rps[WEB] = 2000;
 	bridge_pass(bridge, 1);
 	json_decref(overrides_to_json(planner_overrides(bridge->pilot), bridge->moment.now));

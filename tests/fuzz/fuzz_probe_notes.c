@@ -18,16 +18,8 @@ static void on_ask(const struct probe_request *ask, void *arg)
 	MUST(!strpbrk(ask->host, "/@:\r\n ") && ask->path[0] == '/' &&
 	     !strpbrk(ask->path, "\r\n "));
 	MUST(ask->interval_ms >= PROBE_MIN_MS && ask->timeout_ms >= PROBE_MIN_MS);
-	for (size_t i = 0; i < ask->n_targets; i++)
-		MUST(ask->targets[i]->n_addresses > 0);
 	(void)status_set_of(ask->statuses, ask->n_statuses);
 	MUST(probe_requests_pack(ask, 1, &again) == 0);
-}
-
-static void on_sight(const struct probe_result *sight, void *arg)
-{
-	(void)arg;
-	MUST(sight->n_failed <= PROBE_MAX_FAILED && strlen(sight->region) < VIEW_NAME_MAX);
 }
 
 static void on_result(const struct reach_result *result, void *arg)
@@ -70,7 +62,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	arena_init(&arena, 16384); /* so that it runs out, too */
 	probe_requests_read(span_of(data, size), &arena, on_ask, NULL);
-	probe_results_read(span_of(data, size), on_sight, NULL);
 	read_reach_note(span_of(data, size));
 	return 0;
 }

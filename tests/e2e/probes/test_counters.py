@@ -94,10 +94,10 @@ def test_a_rate_limit_applies_only_to_clients(site):
     assert site.metric(EU, 'meridian_edge_guard_refused_total{guard="public"}') == 5
 
 
-def test_access_rules_apply_to_probes_but_a_passing_probe_is_no_rollback(site):
+def test_access_rules_apply_to_probes(site):
     site.files["edge.yaml"]["guards"] = [{"name": "closed", "access": [{"name": "everyone", "action": "deny"}]}]
     site.routes.insert(0, {"path": {"exact": "/probe"}, "guards": ["closed"], "respond": {"body": "ok"}})
-    site.apply("--stage-wait", "3s")
+    site.apply("--force")
     await_probes(site, EU, "4xx")
     assert site.metric(EU, 'meridian_edge_guard_refused_total{guard="closed"}') == 0
 
@@ -107,7 +107,7 @@ def test_a_clean_failover_is_only_a_warning(site):
     site.apply("--force")
     await_probes(site, US, "2xx")
     before = client_counts(site, US)
-    site.origins["us-east-origin-1"].stop()
+    site.origins["us-east-origin-1"].answers["/probe"] = plain("", "503 Service Unavailable")
     await_probes(site, US, "5xx", 30)
     assert client_counts(site, US) == before
 
@@ -115,3 +115,14 @@ def test_a_clean_failover_is_only_a_warning(site):
         return {problem["severity"] for problem in json.loads(site.ctl("gtm-1", "status", "--json"))["problems"]}
 
     until(lambda: "warning" in severities() and "critical" not in severities(), f"{WWW} has failed over", 60, 0.5)
+
+
+def test_probes_bypass_the_cache(site):
+    origin = site.origins["eu-west-origin-1"]
+    origin.answers["/probe"] = plain("ok", Cache_Control="max-age=3600")
+    try:
+        until(lambda: site.get(EU, "/probe") and site.metric(EU, "meridian_edge_cache_hits_total"), "the page is cached")
+        n = len(origin.requests("/probe"))
+        until(lambda: len(origin.requests("/probe")) >= n + 10, "probes still reach the origin")
+    finally:
+        del origin.answers["/probe"]

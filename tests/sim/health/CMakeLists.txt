@@ -2,7 +2,7 @@
 
 # The health code is compiled again, with a switch for each RULE(). These objects replace those in the libraries.
 set(ruled cluster/model/*.c daemon/probe/probe_history.c daemon/probe/vantage_points.c edge/control/withdrawal.c
-	edge/outcome/*.c edge/rescue/*.c gtm/conf/probe_target_select.c gtm/health/*.c gtm/policy/active_passive.c
+	edge/outcome/*.c edge/rescue/*.c gtm/health/*.c gtm/policy/active_passive.c
 	gtm/policy/planner*.c gtm/proximity/rtt_*.c gtm/spillover/spillover.c gtm/steer/eligible_addresses.c gtm/steer/steer.c)
 list(TRANSFORM ruled PREPEND ${CMAKE_SOURCE_DIR}/)
 file(GLOB ruled CONFIGURE_DEPENDS ${ruled})

@@ -10,11 +10,11 @@
 #include "daemon/probe/probe_history.h"
 #include "daemon/probe/vantage_points.h"
 #include "edge/control/withdrawal.h"
-#include "gtm/conf/probe_target_select.h"
+#include "gtm/conf/probe_plan.h"
 #include "gtm/health/address_removal.h"
 #include "tests/sim/health/world.h"
 
-enum { HTTP_TIMEOUT_MS = 2000, REGION_POINTS = 5, STUCK_AFTER_S = 5 };
+enum { HTTP_TIMEOUT_MS = 2000, STUCK_AFTER_S = 5 };
 enum probe_kind { KIND_CONNECT, KIND_TLS, KIND_CERTIFICATE, KIND_HTTP, N_KINDS };
 
 struct address_monitor {
@@ -23,20 +23,13 @@ struct address_monitor {
 	mono_t due_at; /* of the next run, or of the end of this one */
 	struct probe_sample sample;
 	int certificate;
-};
-
-struct region_monitor {
-	bool is_assigned, has_result;
-	int last_edge; /* that answered */
-	uint32_t n_failed, n_failed_sent;
-	int late_failures[HTTP_TIMEOUT_MS / 1000 + 1]; /* runs that time out, by seconds to go */
+	int early_ms; /* by which the next run began before this one ended */
 };
 
 struct probe_state {
 	struct address_monitor (*monitors)[N_KINDS]; /* by edge */
 	struct address_monitor **assigned;
 	size_t n_assigned;
-	struct region_monitor regions[SIM_REGIONS];
 	struct probe_peers peers[N_KINDS];
 	bool has_news;
 	/* A GTM: */
@@ -87,8 +80,10 @@ static void free_state(struct probe_state *state)
 
 void probe_health_start(struct world *w)
 {
+	probe_conf_check(w->conf, w->gtm_conf); /* sets the port and the host */
 	w->probes = calloc(1, sizeof(*w->probes));
 	MUST(w->probes && probe_plan_new(w->gtm_conf, NULL, &w->probes->plan) == 0);
+	MUST(!w->scenario->probe || w->probes->plan->request.checks[0].port);
 	for (int i = 0; i < w->n_members; i++)
 		start_member(w, &w->members[i]);
 }
@@ -122,22 +117,6 @@ static enum probe_kind kind_of(const struct reach_target *target)
 	if (target->layer == LAYER_BASIC)
 		return target->check ? KIND_HTTP : KIND_CONNECT;
 	return target->layer == LAYER_TLS ? KIND_TLS : KIND_CERTIFICATE;
-}
-
-static void assign_regions(struct world *w, struct member *member, const struct view *view)
-{
-	struct vantage *vantage;
-
-	MUST(vantage_new(view, &vantage) == 0);
-	for (int i = 0; i < w->scenario->n_regions; i++) {
-		struct region_monitor *monitor = &member->probes->regions[i];
-
-		if (!vantage_is_selected(vantage, SERVICE, w->regions[i].name, REGION_POINTS))
-			*monitor = (struct region_monitor){ 0 };
-		else if (!monitor->is_assigned)
-			*monitor = (struct region_monitor){ .is_assigned = true, .last_edge = ANY };
-	}
-	vantage_free(vantage);
 }
 
 static void assign_probes(struct world *w, struct member *member)
@@ -176,8 +155,6 @@ static void assign_probes(struct world *w, struct member *member)
 		}
 	}
 	state->has_news = true;
-	if (w->scenario->probe)
-		assign_regions(w, member, view);
 }
 
 static uint64_t shape_of(const struct world *w)
@@ -217,13 +194,12 @@ static int run_http_probe(struct world *w, const struct member *from, int edge, 
 	int outcome = connection_outcome(&c, HTTP_TIMEOUT_MS, ret_ms);
 
 	if (outcome != REACH_OK || c.is_expired || c.has_wrong_name)
-		return outcome == REACH_OK || outcome == REACH_RESET ? REACH_HTTP_FAILED
-								     : REACH_TIMEOUT;
+		return reach_is_timeout(outcome) ? outcome : REACH_HTTP_FAILED;
 	const struct result result = traffic_probe(w, edge, HTTP_TIMEOUT_MS - *ret_ms, dice);
 	*ret_ms += result.took_ms;
 	if (result.ending == ENDING_GAVE_UP)
-		return REACH_TIMEOUT;
-	return result.status >= 500 ? REACH_BAD_STATUS : REACH_OK;
+		return REACH_STALLED;
+	return result.status >= 400 ? REACH_BAD_STATUS : REACH_OK;
 }
 
 static void begin_run(struct world *w, struct member *from, int edge, enum probe_kind kind)
@@ -235,6 +211,7 @@ static void begin_run(struct world *w, struct member *from, int edge, enum probe
 
 	if (kind == KIND_HTTP) {
 		outcome = run_http_probe(w, from, edge, dice, &ms);
+		ms = MAX(ms - monitor->early_ms, 1);
 	} else if (kind == KIND_TLS) {
 		outcome = connection_outcome(&c, (int)probe_history_timeout_ms(&monitor->history),
 					     &ms);
@@ -246,9 +223,11 @@ static void begin_run(struct world *w, struct member *from, int edge, enum probe
 	monitor->certificate = c.is_expired       ? REACH_CERT_EXPIRED
 			       : c.has_wrong_name ? REACH_CERT_WRONG_NAME
 						  : REACH_OK;
-	monitor->sample = (struct probe_sample){ outcome, monitor->due_at,
-						 mono_add_ms(monitor->due_at, ms), (uint32_t)ms };
+	monitor->sample =
+		(struct probe_sample){ outcome, mono_add_ms(monitor->due_at, -monitor->early_ms),
+				       mono_add_ms(monitor->due_at, ms), (uint32_t)ms };
 	monitor->due_at = monitor->sample.ended_at;
+	monitor->early_ms = 0;
 }
 
 static void end_run(struct probe_state *state, int edge, enum probe_kind kind)
@@ -265,10 +244,13 @@ static void end_run(struct probe_state *state, int edge, enum probe_kind kind)
 			state->has_news |=
 				probe_history_add(&all[KIND_CERTIFICATE].history, &sample);
 		}
-	} else if (kind == KIND_HTTP && !probe_history_is_unsettled(&monitor->history)) {
-		interval_ms *= RELAXED_FACTOR;
 	}
 	monitor->due_at = mono_max(sample.ended_at, mono_add_ms(sample.began_at, interval_ms));
+	/* While HTTP probes time out, the next ones have started on schedule. */
+	if (kind == KIND_HTTP && reach_is_timeout(sample.outcome) &&
+	    monitor->history.n_failed < REACH_FALL)
+		monitor->early_ms =
+			(int)mono_diff_ms(sample.ended_at, sample.began_at) - REACH_INTERVAL_MS;
 }
 
 static void probe_addresses(struct world *w, struct member *from)
@@ -292,72 +274,20 @@ static void probe_addresses(struct world *w, struct member *from)
 	}
 }
 
-/* A healthy region is probed at one address. Only a failure at up to three is published. */
-static void probe_region(struct world *w, struct member *from, int number)
-{
-	struct region_monitor *monitor = &from->probes->regions[number];
-	const struct region *region = &w->regions[number];
-	bool probes_all = monitor->last_edge == ANY, has_passed = false, is_any_up = false;
-	int slowest_ms = 0, n_probed = 0, ms, *late = monitor->late_failures;
-
-	for (int i = 0; i < region->spec->n_edges; i++)
-		is_any_up |= !w->members[region->first_edge + i].origins_are_down;
-	for (int i = 0, only = monitor->last_edge; i < region->spec->n_edges && n_probed < 3; i++) {
-		int edge = region->first_edge + i;
-
-		if (probes_all ? is_any_up && w->members[edge].origins_are_down : edge != only)
-			continue;
-		n_probed++;
-		if (run_http_probe(w, from, edge,
-				   probe_dice(w, from, (uint64_t)edge, world_time(w, 0)),
-				   &ms) == REACH_OK &&
-		    !has_passed) {
-			has_passed = true;
-			monitor->last_edge = edge;
-		}
-		slowest_ms = MAX(slowest_ms, ms);
-	}
-	if (has_passed) {
-		monitor->n_failed = 0;
-		memset(late, 0, sizeof(monitor->late_failures));
-	} else {
-		monitor->last_edge = ANY;
-		late[slowest_ms / 1000]++;
-	}
-	monitor->n_failed = MIN(monitor->n_failed + (uint32_t)late[0], (uint32_t)PROBE_MAX_FAILED);
-	if (has_passed || (probes_all && late[0])) {
-		from->probes->has_news |=
-			!monitor->has_result || monitor->n_failed_sent != monitor->n_failed;
-		monitor->has_result = true;
-		monitor->n_failed_sent = monitor->n_failed;
-	}
-	memmove(late, late + 1, sizeof(monitor->late_failures) - sizeof(*late));
-	late[ARRAY_LEN(monitor->late_failures) - 1] = 0;
-}
-
 static void publish_results(struct world *w, struct member *member)
 {
 	const struct probe_state *state = member->probes;
 	struct reach_result addresses[SIM_EDGES * N_KINDS];
-	struct probe_result regions[SIM_REGIONS];
-	size_t n_addresses = 0, n_regions = 0;
+	size_t n_addresses = 0;
 
 	for (size_t i = 0; i < state->n_assigned; i++) {
 		if (state->assigned[i]->history.has_result)
 			addresses[n_addresses++] = state->assigned[i]->history.result;
 	}
-	for (int i = 0; i < w->scenario->n_regions; i++) {
-		if (state->regions[i].has_result)
-			regions[n_regions++] =
-				(struct probe_result){ SERVICE, w->regions[i].name,
-						       state->regions[i].n_failed_sent };
-	}
 	buf_reset(&member->records[RECORD_REACH]);
-	buf_reset(&member->records[RECORD_PROBE_RESULTS]);
 	MUST(reach_record_pack(false,
 			       member->is_gtm ? buf_span(&w->probes->plan->packed) : SPAN_NONE,
 			       addresses, n_addresses, &member->records[RECORD_REACH]) == 0);
-	MUST(probe_results_pack(regions, n_regions, &member->records[RECORD_PROBE_RESULTS]) == 0);
 	w->probes->revision++;
 }
 
@@ -425,17 +355,12 @@ void probe_health_step(struct world *w)
 			check_self(w, m);
 		if (is_new && m->is_gtm) {
 			buf_reset(&m->records[RECORD_PROBE_REQUESTS]);
-			MUST(probe_requests_pack_regions(w->probes->plan, cluster_view(w, m), NULL,
-							 &m->records[RECORD_PROBE_REQUESTS],
-							 &(size_t){ 0 }) == 0);
+			buf_add(&m->records[RECORD_PROBE_REQUESTS],
+				buf_span(&w->probes->plan->packed_http));
 		}
 		if (is_new)
 			assign_probes(w, m);
 		probe_addresses(w, m);
-		for (int i = 0; w->scenario->probe && i < w->scenario->n_regions; i++) {
-			if (m->probes->regions[i].is_assigned)
-				probe_region(w, m, i);
-		}
 		if (m->probes->has_news)
 			publish_results(w, m);
 		m->probes->has_news = false;

@@ -124,21 +124,21 @@ static bool is_seen_dark(const struct world_traffic *traffic, size_t region)
 	       traffic->now_s >= traffic->regions[region].dark_s + DETECTION_S;
 }
 
-static struct span sights_of(const struct world_traffic *traffic, size_t from, struct view *view)
+static void tell_probe_votes(const struct world_traffic *traffic, struct gtm *gtm)
 {
-	struct probe_result sights[N_EYES];
-	CLEANUP(buf_fini) struct buf note;
+	struct site_votes sites[N_PLACES];
+	struct unreachable *set;
 
-	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
-	for (size_t i = 0; i < N_EYES; i++) {
-		size_t region = (from + 1 + i * N_PLACES / N_EYES) % N_PLACES;
+	for (size_t i = 0; i < N_PLACES; i++) {
+		uint16_t n_failed = is_seen_dark(traffic, i) ? N_EYES : 0;
 
-		sights[i] = (struct probe_result){ "web", places[region].name,
-						   is_seen_dark(traffic, region) ? PROBE_MAX_FAILED
-										 : 0 };
+		sites[i] = (struct site_votes){ site_votes_key("web", places[i].name),
+						N_EYES - n_failed, n_failed, .has_votes = true };
 	}
-	MUST(probe_results_pack(sights, N_EYES, &note) == 0);
-	return view_bytes(view, buf_span(&note));
+	MUST(unreachable_new(NULL, 0, &(struct reach_request){ 0 }, &set) == 0);
+	MUST(unreachable_set_sites(set, sites, N_PLACES) == 0);
+	planner_set_unreachable(gtm->pilot, set);
+	unreachable_unref(set);
 }
 
 static struct span region_rtt_record(const struct region *region, struct view *view)
@@ -203,8 +203,6 @@ static void tell_edge(const struct world_traffic *traffic, const struct gtm *gtm
 		return;
 	tell_load(traffic, gtm, region, view, edge);
 	edge->records[RECORD_REGION_RTTS] = region_rtt_record(region, view);
-	if (traffic->scenario->has_probes)
-		edge->records[RECORD_PROBE_RESULTS] = sights_of(traffic, number, view);
 }
 
 static struct view *view_of(const struct world_traffic *traffic, const struct gtm *gtm)
@@ -277,6 +275,8 @@ void gtms_step(struct world_traffic *traffic)
 		struct gtm *gtm = &traffic->gtms[i];
 		struct steer_table *before = gtm->table;
 
+		if (traffic->scenario->has_probes)
+			tell_probe_votes(traffic, gtm);
 		MUST(planner_step(gtm->pilot, views[i], moment_of(traffic, gtm)) >= 0);
 		MUST(steer_table_for_zones(planner_decision(gtm->pilot), NULL, before,
 					   &gtm->table) == 0);

@@ -25,18 +25,33 @@ static struct view *view_of(const char *regions)
 	return view;
 }
 
-/* A bit for each who looks at the region "a". */
-static unsigned who_looks(struct view *view, const char *service, uint32_t n_points)
+/* A bit for each member that probes the static address 10.0.0.`host` of the region "a". */
+static unsigned who_looks(struct view *view, uint8_t host, uint32_t n_points)
 {
+	const struct addr addr = addr_from_ip(span_of((uint8_t[]){ 10, 0, 0, host }, 4), 0);
+	const struct reach_request request = {
+		.regions = { { "a", .static_addresses = &addr, .n_static_addresses = 1 } },
+		.n_regions = 1,
+		.checks = { { "web", 443, false, 1000, 1000, n_points, .regions = 1 } },
+		.n_checks = 1,
+	};
+	CLEANUP(buf_fini) struct buf packed, record;
+	CLEANUP(arena_fini) struct arena arena;
 	unsigned who = 0;
 
+	buf_init(&packed, GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	arena_init(&arena, 1 << 24);
+	assert_int_equal(reach_request_pack(&request, &packed), 0);
+	assert_int_equal(reach_record_pack(false, buf_span(&packed), NULL, 0, &record), 0);
+	for (size_t i = 0; i < view->n_members; i++)
+		view->members[i].records[RECORD_REACH] = view_bytes(view, buf_span(&record));
 	for (size_t i = 0; i < view->n_members; i++) {
-		struct vantage *vantage;
+		struct assignment assignment;
 
 		view->self = view->members[i].id;
-		assert_int_equal(vantage_new(view, &vantage), 0);
-		who |= (unsigned)vantage_is_selected(vantage, service, "a", n_points) << i;
-		vantage_free(vantage);
+		assert_int_equal(assignment_make(view, &arena, &assignment), 0);
+		who |= (unsigned)assignment.n << i;
 	}
 	return who;
 }
@@ -47,8 +62,8 @@ static void all_other_regions_look_and_all_their_members_have_a_part(void **stat
 	struct view *view = view_of("aaaabbbbccccdea");
 	unsigned ever = 0;
 
-	for (char service[] = "A"; service[0] <= 'z'; service[0]++) {
-		unsigned who = who_looks(view, service, 5);
+	for (uint8_t host = 1; host < 200; host++) {
+		unsigned who = who_looks(view, host, 5);
 
 		assert_int_equal(__builtin_popcount(who), 5);
 		assert_true(who & 0xf0 && who & 0xf00 && who & 0x1000 && who & 0x2000);
@@ -64,12 +79,12 @@ static void a_gtm_that_hears_nobody_looks_itself(void **state)
 	struct view *view = view_of("abcda");
 
 	view->is_isolated = true;
-	assert_true(who_looks(view, "web", 1) & 1 << 4);
+	assert_true(who_looks(view, 1, 1) & 1 << 4);
 	view->is_isolated = false;
 	view->members[1].state = MEMBER_DEAD;
 	view->members[2].is_cached = true;
 	view->members[3].gossip_role = GOSSIP_LOCAL;
-	assert_int_equal(who_looks(view, "web", 1), 1 << 4);
+	assert_int_equal(who_looks(view, 1, 1), 1 << 4);
 	view_unref(view);
 }
 

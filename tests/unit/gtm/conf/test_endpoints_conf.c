@@ -11,7 +11,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "gtm/conf/probe_target_select.h"
+#include "gtm/conf/probe_plan.h"
 
 #define REGIONS "regions: [{name: eu}, {name: us, addresses: [10.0.0.0/8]}]"
 

@@ -11,10 +11,9 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "gtm/conf/probe_target_select.h"
 
 struct shares {
-	size_t n_local, n_gossiped, n_requests, n_regions;
+	size_t n_local, n_gossiped, n_requests;
 };
 
 static void count_local(const struct reach_target *target, void *n)
@@ -32,7 +31,8 @@ static void count_request(const struct probe_request *request, void *arg)
 	struct shares *shares = arg;
 
 	shares->n_requests++;
-	shares->n_regions += request->n_targets;
+	assert_int_equal(request->n_statuses, 1);
+	assert_string_equal(request->statuses[0], "200-399");
 }
 
 /* `n` names, each with the `keys`, one address in region a, and the endpoint `other` in b. A
@@ -40,16 +40,14 @@ static void count_request(const struct probe_request *request, void *arg)
 static struct shares shares_of(size_t n, const char *keys, const char *other)
 {
 	static const struct view view;
-	CLEANUP(buf_fini) struct buf text, record;
+	CLEANUP(buf_fini) struct buf text;
 	CLEANUP(arena_fini) struct arena arena;
 	struct shares shares = { 0 };
 	struct probe_plan *plan;
 	struct conf *conf;
-	size_t n_left_out;
 	void *gtm;
 
 	buf_init(&text, 1 << 22);
-	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
 	arena_init(&arena, 1 << 22);
 	buf_printf(
 		&text,
@@ -71,8 +69,7 @@ static struct shares shares_of(size_t n, const char *keys, const char *other)
 	assert_string_equal(received->checks[received->n_checks - 1].service, "web");
 	assert_true(reach_targets_each(received, &view, 0, count_gossiped, &shares.n_gossiped));
 	assert_true(reach_targets_each(&plan->request, &view, 0, count_local, &shares.n_local));
-	assert_int_equal(probe_requests_pack_regions(plan, NULL, NULL, &record, &n_left_out), 0);
-	probe_requests_read(buf_span(&record), &arena, count_request, &shares);
+	probe_requests_read(buf_span(&plan->packed_http), &arena, count_request, &shares);
 	assert_int_equal(shares.n_requests, received->n_checks);
 	probe_plan_free(plan);
 	conf_free(conf);
@@ -84,7 +81,7 @@ static void what_fits_is_gossiped(void **state)
 	(void)state;
 	const struct shares shares = shares_of(255, "probe: {}", "10.2.0.1");
 
-	assert_true(shares.n_local == 0 && shares.n_gossiped == 510 && shares.n_regions == 510);
+	assert_true(shares.n_local == 0 && shares.n_gossiped == 510);
 }
 
 static void settings_that_older_members_lack_are_never_gossiped(void **state)
@@ -97,17 +94,17 @@ static void settings_that_older_members_lack_are_never_gossiped(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
 		const struct shares shares = shares_of(1, keys[i], "10.2.0.1");
 
-		assert_true(shares.n_local == 2 && shares.n_gossiped + shares.n_regions == 0);
+		assert_true(shares.n_local == 2 && shares.n_gossiped == 0);
 	}
 }
 
-static void a_region_with_an_own_probe_gets_no_region_probe(void **state)
+static void an_endpoints_own_probe_is_local(void **state)
 {
 	(void)state;
 	const struct shares shares =
 		shares_of(1, "probe: {}", "10.2.0.1, {address: 10.2.0.2, probe: {}}");
 
-	assert_true(shares.n_local == 1 && shares.n_gossiped == 2 && shares.n_regions == 1);
+	assert_true(shares.n_local == 1 && shares.n_gossiped == 2);
 }
 
 static void what_does_not_fit_is_local(void **state)
@@ -132,7 +129,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_fits_is_gossiped),
 		cmocka_unit_test(settings_that_older_members_lack_are_never_gossiped),
-		cmocka_unit_test(a_region_with_an_own_probe_gets_no_region_probe),
+		cmocka_unit_test(an_endpoints_own_probe_is_local),
 		cmocka_unit_test(what_does_not_fit_is_local),
 	};
 

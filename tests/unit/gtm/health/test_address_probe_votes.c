@@ -13,7 +13,7 @@
 
 #include "core/base/obj.h"
 #include "daemon/probe/vantage_points.h"
-#include "gtm/conf/probe_target_select.h"
+#include "gtm/conf/probe_plan.h"
 #include "gtm/conf/steering_compile.h"
 #include "gtm/policy/planner.h"
 #include "gtm/steer/table_rows.h"
@@ -35,12 +35,13 @@ struct stage {
 	uint8_t idle; /* edges without requests */
 	bool has_client_probes;
 	uint8_t tls_stalls; /* edges */
+	uint8_t gives_500;  /* edges */
 	bool has_worked[N_MEMBERS][N_EDGES][2][2];
 
 	mono_t now;
 	struct conf *file;
 	struct gtm_steering steering;
-	struct buf request;
+	struct buf request, http_requests;
 	struct address_removal *reachability;
 	struct planner *pilot;
 	struct steer_table *table;
@@ -86,8 +87,10 @@ static struct view *make_view(const struct stage *stage)
 			.draining = stage->draining >> i & 1,
 		};
 		publish(stage, view, i, NULL, 0);
-		if (i >= GTM)
+		if (i >= GTM) {
+			member->records[RECORD_PROBE_REQUESTS] = buf_span(&stage->http_requests);
 			continue;
+		}
 		member->addresses[member->n_addresses++] = address_of(i, V4);
 		if (!(stage->ipv4_only >> i & 1))
 			member->addresses[member->n_addresses++] = address_of(i, V6);
@@ -111,8 +114,8 @@ static struct view *make_view(const struct stage *stage)
 static void probe(struct stage *stage, struct view *view, size_t i)
 {
 	CLEANUP(arena_fini) struct arena arena;
-	struct reach_result results[N_EDGES * 8];
-	int families[N_EDGES * 8];
+	struct reach_result results[N_EDGES * 10];
+	int families[N_EDGES * 10];
 	struct assignment assignment;
 	bool any_ok[2] = { false };
 
@@ -136,6 +139,8 @@ static void probe(struct stage *stage, struct view *view, size_t i)
 						       stage->has_worked[i][edge][family][is_80] };
 		if (ok && target->layer == LAYER_TLS && (stage->tls_stalls >> edge & 1))
 			results[k].outcome = REACH_STALLED;
+		if (ok && target->check && (stage->gives_500 >> edge & 1))
+			results[k].outcome = REACH_BAD_STATUS;
 	}
 	for (size_t k = 0; k < assignment.n; k++)
 		results[k].is_confirmed = results[k].outcome != REACH_OK && any_ok[families[k]];
@@ -175,15 +180,18 @@ static void pass(struct stage *stage, int seconds)
 		0);
 }
 
-static int setup(void **state)
+static int setup_with(void **state, const char *keys)
 {
-	static const char config[] =
-		"node: {name: g1, region: control}\nregions:\n"
-		"- {name: a, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
-		"- {name: b, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
-		"- {name: c, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
-		"dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: [\n"
-		"  {name: www.test, service: web, policy: failover, regions: [a, b, c]}]}]}\n";
+	char config[1024];
+
+	snprintf(config, sizeof(config),
+		 "node: {name: g1, region: control}\nregions:\n"
+		 "- {name: a, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
+		 "- {name: b, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
+		 "- {name: c, addresses: [10.0.0.0/8, 'fd00::/16']}\n"
+		 "dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, steer: [\n"
+		 "  {name: www.test, service: web, policy: failover, regions: [a, b, c]%s}]}]}\n",
+		 keys);
 	struct stage *stage = *state = calloc(1, sizeof(*stage));
 	void *root;
 
@@ -191,15 +199,28 @@ static int setup(void **state)
 		conf_read_text(span_str(config), "gtm.yaml", &gtm_section, &stage->file, &root), 0);
 	struct gtm_conf *gtm = root;
 	gtm->cluster.set = true;
+	probe_conf_check(stage->file, gtm);
 	assert_int_equal(gtm_steering_read(stage->file, gtm, &stage->steering), 0);
 	buf_init(&stage->request, GOSSIP_RECORD_MAX_BYTES);
 	struct probe_plan *plan;
 	assert_int_equal(probe_plan_new(gtm, NULL, &plan), 0);
 	buf_add(&stage->request, buf_span(&plan->packed));
+	buf_init(&stage->http_requests, GOSSIP_RECORD_MAX_BYTES);
+	buf_add(&stage->http_requests, buf_span(&plan->packed_http));
 	probe_plan_free(plan);
 	assert_int_equal(address_removal_new(&stage->reachability), 0);
 	return planner_new(&stage->steering.conf, NULL, (struct steer_time){ stage->now, 0 },
 			   &stage->pilot);
+}
+
+static int setup(void **state)
+{
+	return setup_with(state, "");
+}
+
+static int setup_http(void **state)
+{
+	return setup_with(state, ", probe: {}");
 }
 
 static int teardown(void **state)
@@ -210,6 +231,7 @@ static int teardown(void **state)
 	planner_free(stage->pilot);
 	address_removal_free(stage->reachability);
 	buf_fini(&stage->request);
+	buf_fini(&stage->http_requests);
 	gtm_steering_fini(&stage->steering);
 	conf_free(stage->file);
 	free(stage);
@@ -591,7 +613,76 @@ static void an_operator_can_force_an_unreachable_region_up(void **state)
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 }
 
-#define STAGED(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+static void a_silent_region_stays_while_it_passes_its_http_probe(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	stage->dead = A;
+	stage->mute = ALL; /* until the new vantage points have a result */
+	pass(stage, 2);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	stage->mute = ALL_EDGES; /* they do not know the dead edges */
+	block_both(stage, 0x01, ALL);
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	assert_int_equal(stage->table->rows[0].statuses[0].finding, FINDING_PROBES_ONLY);
+	block_both(stage, A, ALL);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void a_silent_region_without_votes_leaves(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	stage->dead = A;
+	stage->mute = ALL;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void a_gtm_that_is_cut_off_believes_its_own_http_probes(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	stage->is_deaf = true;
+	pass(stage, 1);
+	stage->dead = ALL & ~(1 << GTM);
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	block_both(stage, A, ALL);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void untested_ipv6_does_not_keep_a_failing_region_up(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->without_ipv6 = ALL;
+	stage->gives_500 = 0x01;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V6) & 0x02, 0x02);
+	stage->gives_500 = A;
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V6), B | C);
+}
+
+static void an_http_probe_that_fails_everywhere_removes_nothing(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->gives_500 = ALL_EDGES;
+	pass(stage, 60);
+	assert_int_equal(n_listed(stage, UNREACHABLE_REMOVED), 0);
+	assert_true(stage->table->rows[0].statuses[0].is_up);
+}
+
+#define STAGED(test)    cmocka_unit_test_setup_teardown(test, setup, teardown)
+#define WITH_HTTP(test) cmocka_unit_test_setup_teardown(test, setup_http, teardown)
 
 int main(void)
 {
@@ -618,6 +709,11 @@ int main(void)
 		STAGED(a_silent_region_leaves_although_its_ports_answer),
 		STAGED(a_gtm_that_is_cut_off_answers_as_before),
 		STAGED(an_operator_can_force_an_unreachable_region_up),
+		WITH_HTTP(a_silent_region_stays_while_it_passes_its_http_probe),
+		WITH_HTTP(a_silent_region_without_votes_leaves),
+		WITH_HTTP(a_gtm_that_is_cut_off_believes_its_own_http_probes),
+		WITH_HTTP(untested_ipv6_does_not_keep_a_failing_region_up),
+		WITH_HTTP(an_http_probe_that_fails_everywhere_removes_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -333,26 +333,6 @@ static void a_standby_takes_over_when_ipv4_is_drained(void **state)
 	assert_non_null(use_of(bridge, 2).fails_open);
 }
 
-/* No probe of a single address fails. */
-static void the_region_probe_alone_takes_a_region_down(void **state)
-{
-	(void)state;
-	for (int has_share = 0; has_share < 2; has_share++) {
-		BRIDGE bridge = bridge_new(has_share ? HALF : "", POOLS);
-
-		drain_endpoints(bridge, has_share ? 0 : N(1), 0);
-		for (int i = VIRGINIA; i <= SINGAPORE; i++) {
-			bridge->edges[i].looks = true;
-			bridge->edges[i].n_failed[DUBLIN] = PROBE_MAX_FAILED;
-		}
-		bridge_pass(bridge, 1);
-		assert_int_equal(bridge_standing(bridge, DUBLIN)->is_probe_overruled, has_share);
-		assert_int_equal(bridge_region(bridge, IRISH), has_share ? DUBLIN : PARIS);
-		bridge_pass(bridge, 20);
-		assert_int_equal(bridge_region(bridge, IRISH), PARIS);
-	}
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -371,7 +351,6 @@ int main(void)
 		cmocka_unit_test(a_drain_concerns_the_names_that_resolve_to_the_address),
 		cmocka_unit_test(a_drained_nested_name_drains_its_parents_region),
 		cmocka_unit_test(a_standby_takes_over_when_ipv4_is_drained),
-		cmocka_unit_test(the_region_probe_alone_takes_a_region_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,8 +7,6 @@
 
 #include <cmocka.h>
 
-#include "gtm/health/probe_hold.h"
-
 static void fail_for(struct bridge *b, int seconds)
 {
 	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
@@ -106,32 +104,12 @@ static void a_service_is_down_where_what_it_needs_is(void **state)
 	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_DEPENDENCY_DOWN);
 }
 
-static void it_takes_most_eyes_three_times(void **state)
-{
-	(void)state;
-	BRIDGE b = bridge_new("", "");
-
-	for (int i = 0; i < N_REGIONS; i++)
-		b->edges[i].looks = true;
-	b->edges[PARIS].n_failed[DUBLIN] = 3;
-	b->edges[VIRGINIA].n_failed[DUBLIN] = 2;
-	bridge_pass(b, 1);
-	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
-	for (int i = 0; i < N_REGIONS; i++) /* who reaches nobody is no witness */
-		b->edges[SINGAPORE].n_failed[i] = 3;
-	bridge_pass(b, 1);
-	assert_int_equal(bridge_region(b, NOWHERE), DUBLIN);
-	b->edges[VIRGINIA].n_failed[DUBLIN] = 3;
-	bridge_pass(b, 1);
-	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UNREACHABLE);
-}
-
 static void silence_is_outweighed_from_outside_and_a_refusal_is_not(void **state)
 {
 	(void)state;
 	BRIDGE b = bridge_new("", "");
 
-	b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	bridge_pass_probes(b);
 	b->edges[DUBLIN].state = b->edges[PARIS].state = MEMBER_DEAD;
 	b->edges[DUBLIN].was_refused = true;
 	bridge_pass(b, 1);
@@ -148,67 +126,6 @@ static void nor_does_the_last_of_a_name(void **state)
 	b->edges[PARIS].health[WEB] = HEALTH_UP;
 	bridge_pass(b, 1);
 	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
-}
-
-static void what_is_unreachable_does_not_return_because_more_are(void **state)
-{
-	(void)state;
-	BRIDGE b = bridge_new("", "");
-
-	for (int i = 0; i < N_REGIONS; i++)
-		b->edges[i].looks = true;
-	for (int lost = DUBLIN; lost <= VIRGINIA; lost++) {
-		for (int i = 0; i < N_REGIONS; i++)
-			b->edges[i].n_failed[lost] = 3;
-		b->edges[lost].looks = lost == VIRGINIA;
-		bridge_pass(b, 200);
-		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
-	}
-	b->edges[VIRGINIA].n_failed[DUBLIN] = b->edges[SINGAPORE].n_failed[DUBLIN] = 0;
-	bridge_pass(b, 200);
-	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
-}
-
-static void a_saved_probe_failure_outlasts_the_wait_for_gossip(void **state)
-{
-	(void)state;
-	BRIDGE b = bridge_new("", "probe: {}");
-	CLEANUP(buf_fini) struct buf saved;
-
-	for (int i = 0; i < N_REGIONS; i++) {
-		b->edges[i].looks = true;
-		b->edges[i].n_failed[DUBLIN] = 3;
-	}
-	bridge_pass(b, 1);
-	buf_init(&saved, SAVED_MAX_BYTES);
-	probe_hold_save(b->pilot, &saved);
-	planner_free(b->pilot);
-	assert_int_equal(planner_new(&b->steering->conf, NULL, b->moment, &b->pilot), 0);
-	probe_hold_load(b->pilot, buf_span(&saved), b->moment.now);
-	assert_true(planner_step(b->pilot, NULL, b->moment) >= 0);
-	for (int i = 0; i < N_REGIONS; i++)
-		b->edges[i].looks = false;
-	bridge_pass(b, 5);
-	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UNREACHABLE);
-	b->edges[PARIS] = (struct bridge_edge){ .health = { HEALTH_UP, HEALTH_UP }, .looks = true };
-	bridge_pass(b, 1);
-	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UP);
-}
-
-static void a_probe_that_fails_everywhere_does_not_hide_a_real_failure(void **state)
-{
-	(void)state;
-	BRIDGE b = bridge_new("", "");
-
-	for (int i = 0; i < N_REGIONS * N_REGIONS; i++) {
-		struct bridge_edge *edge = &b->edges[i / N_REGIONS];
-
-		edge->looks = edge->reaches_api = true;
-		edge->n_failed[i % N_REGIONS] = 3;
-	}
-	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
-	bridge_pass(b, 1);
-	assert_int_equal(bridge_region(b, NOWHERE), PARIS);
 }
 
 static void a_gtm_that_has_started_during_an_outage_ends_it_slowly_too(void **state)
@@ -228,7 +145,8 @@ static void silence_makes_no_region_better_than_it_was(void **state)
 	(void)state;
 	BRIDGE b = bridge_new("steering: {health: {min_share: 60}}", "");
 
-	b->has_second = b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	b->has_second = true;
+	bridge_pass_probes(b);
 	b->edges[SECOND].health[WEB] = HEALTH_DOWN;
 	bridge_pass(b, 10);
 	b->edges[DUBLIN].state = b->edges[SECOND].state = MEMBER_DEAD;
@@ -393,12 +311,8 @@ int main(void)
 		cmocka_unit_test(a_successor_has_some_time_to_check_its_origins),
 		cmocka_unit_test(the_last_region_does_not_wait),
 		cmocka_unit_test(a_service_is_down_where_what_it_needs_is),
-		cmocka_unit_test(it_takes_most_eyes_three_times),
 		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
 		cmocka_unit_test(nor_does_the_last_of_a_name),
-		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
-		cmocka_unit_test(a_saved_probe_failure_outlasts_the_wait_for_gossip),
-		cmocka_unit_test(a_probe_that_fails_everywhere_does_not_hide_a_real_failure),
 		cmocka_unit_test(a_gtm_that_has_started_during_an_outage_ends_it_slowly_too),
 		cmocka_unit_test(silence_makes_no_region_better_than_it_was),
 	};

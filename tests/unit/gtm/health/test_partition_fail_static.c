@@ -157,7 +157,7 @@ static void a_region_that_only_probes_reach_omits_a_forgotten_edge(void **state)
 	BRIDGE b = bridge_new("", "");
 
 	b->has_second = true;
-	b->edges[PARIS].looks = b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	bridge_pass_probes(b);
 	bridge_pass(b, 600);
 	b->edges[DUBLIN].state = b->edges[SECOND].state = MEMBER_DEAD;
 	bridge_pass(b, 10);

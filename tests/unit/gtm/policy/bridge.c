@@ -13,10 +13,7 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 {
 	const struct bridge_edge *edge = &bridge->edges[number];
 	struct view_member *member = &view->members[number];
-	struct probe_result sights[2 * N_REGIONS];
-	CLEANUP(buf_fini) struct buf note;
 
-	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	*member = (struct view_member){
 		.id.bytes = { (uint8_t)(number + 1) },
 		.name = regions[region_of_edge((int)number)],
@@ -55,13 +52,6 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 		member->services[N_SERVICES + i] =
 			(struct view_service){ view_str(view, name), HEALTH_UP, .share_pct = 100 };
 	}
-	for (size_t i = 0; i < N_REGIONS; i++) {
-		sights[i] = (struct probe_result){ "web", regions[i], edge->n_failed[i] };
-		sights[N_REGIONS + i] = (struct probe_result){ "api", regions[i], 0 };
-	}
-	size_t n_sights = edge->reaches_api ? ARRAY_LEN(sights) : N_REGIONS;
-	MUST(probe_results_pack(sights, edge->looks ? n_sights : 0, &note) == 0);
-	member->records[RECORD_PROBE_RESULTS] = view_bytes(view, buf_span(&note));
 }
 
 struct view *bridge_view(const struct bridge *bridge)
@@ -197,6 +187,20 @@ void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt
 
 	(void)planner_add_rtts(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row,
 			       1, bridge->moment.now);
+}
+
+void bridge_pass_probes(struct bridge *bridge)
+{
+	struct site_votes sites[N_REGIONS];
+	struct unreachable *set;
+
+	for (size_t i = 0; i < N_REGIONS; i++)
+		sites[i] = (struct site_votes){ site_votes_key("web", regions[i]), .n_ok = 2,
+						.has_votes = true };
+	MUST(unreachable_new(NULL, 0, &(struct reach_request){ 0 }, &set) == 0);
+	MUST(unreachable_set_sites(set, sites, N_REGIONS) == 0);
+	planner_set_unreachable(bridge->pilot, set);
+	unreachable_unref(set);
 }
 
 void bridge_order(struct bridge *bridge, struct region_override order)

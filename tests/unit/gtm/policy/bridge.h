@@ -31,9 +31,6 @@ struct bridge {
 		const struct error_report *errors;
 		bool load_is_share;
 		struct span region_rtts;
-		bool looks;
-		bool reaches_api;             /* everywhere, if it looks */
-		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
 	} edges[MAX_EDGES];
 	bool has_second, has_rescue;
 	size_t n_further; /* edges in Dublin, after the second */
@@ -64,6 +61,8 @@ struct view *bridge_view(const struct bridge *bridge);
 void bridge_pass(struct bridge *bridge, int seconds);
 void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt_ms,
 		    uint32_t n_samples);
+/* From now on, "web" passes an HTTP probe in every region. */
+void bridge_pass_probes(struct bridge *bridge);
 void bridge_order(struct bridge *bridge, struct region_override order);
 
 struct steer_answer bridge_ask(const struct bridge *bridge, size_t service, struct span subnet);

@@ -50,7 +50,7 @@ struct model_edge {
 static struct model {
 	struct rng rng;
 	struct model_edge edges[N_EDGES];
-	uint32_t n_failed[N_SERVICES][N_REGIONS];
+	enum { VOTES_PASS, VOTES_FAIL, VOTES_NONE } votes[N_SERVICES][N_REGIONS];
 	bool is_isolated, has_probes;
 	struct steer_time moment;
 	struct conf *file;
@@ -96,6 +96,7 @@ static void restore_edge(size_t i)
 static void publish_unreachable(void)
 {
 	struct unreachable_address all[N_EDGES];
+	struct site_votes sites[N_SERVICES * N_REGIONS];
 	struct unreachable *set = NULL;
 	size_t n = 0;
 
@@ -106,7 +107,17 @@ static void publish_unreachable(void)
 			all[n++] = (struct unreachable_address){ edge->addresses[1], edge->region,
 								 .edge = edge->name };
 	}
-	MUST(!n || unreachable_new(all, n, &(struct reach_request){ 0 }, &set) == 0);
+	MUST(!(n || model.has_probes) ||
+	     unreachable_new(all, n, &(struct reach_request){ 0 }, &set) == 0);
+	for (size_t i = 0; i < ARRAY_LEN(sites); i++) {
+		unsigned votes = model.votes[i / N_REGIONS][i % N_REGIONS];
+
+		sites[i] = (struct site_votes){
+			site_votes_key(services[i / N_REGIONS], regions[i % N_REGIONS]),
+			votes == VOTES_PASS, votes == VOTES_FAIL, .has_votes = votes != VOTES_NONE
+		};
+	}
+	MUST(!model.has_probes || unreachable_set_sites(set, sites, ARRAY_LEN(sites)) == 0);
 	for (size_t i = 0; i < N_MODES; i++)
 		planner_set_unreachable(model.planners[i], set);
 	unreachable_unref(set);
@@ -216,8 +227,16 @@ static void restore_all(void)
 {
 	for (size_t i = 0; i < N_EDGES; i++)
 		restore_edge(i);
-	memset(model.n_failed, 0, sizeof(model.n_failed));
+	memset(model.votes, 0, sizeof(model.votes));
 	model.is_isolated = false;
+	publish_unreachable();
+}
+
+static void change_votes(void)
+{
+	size_t service = below(N_SERVICES);
+
+	model.votes[service][1] = below(2) ? VOTES_FAIL : VOTES_NONE;
 	publish_unreachable();
 }
 
@@ -245,26 +264,13 @@ static void change_something(void)
 	else if (kind == 2)
 		model.key ^= 1;
 	else if (kind == 3)
-		model.n_failed[below(N_SERVICES)][1] = PROBE_MAX_FAILED;
+		change_votes();
 	else if (kind < 9)
 		restore_all();
 	else
 		change_edges();
 	if (below(16) == 0)
 		reload_planners();
-}
-
-static struct span pack_probe_results(struct view *view)
-{
-	struct probe_result results[N_SERVICES * N_REGIONS];
-	CLEANUP(buf_fini) struct buf record;
-
-	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
-	for (size_t i = 0; i < ARRAY_LEN(results); i++)
-		results[i] = (struct probe_result){ services[i / N_REGIONS], regions[i % N_REGIONS],
-						    model.n_failed[i / N_REGIONS][i % N_REGIONS] };
-	MUST(probe_results_pack(results, ARRAY_LEN(results), &record) == 0);
-	return view_bytes(view, buf_span(&record));
 }
 
 /* `admission` is another GTM's record. */
@@ -290,8 +296,6 @@ static struct view *make_view(struct span admission)
 				member->services[member->n_services++] = edge->services[i];
 		}
 		view_hash_services(member);
-		if (model.has_probes && view->n_members <= N_REGIONS)
-			member->records[RECORD_PROBE_RESULTS] = pack_probe_results(view);
 	}
 	view->members[view->n_members++] =
 		(struct view_member){ { { 99 } },
@@ -349,6 +353,21 @@ static struct steer_table *make_table(size_t mode, const struct steer_table *bef
 #define SAME_BYTES(a, b, len) assert_true(span_eq(span_of(a, len), span_of(b, len)))
 #define SAME(field)           assert_int_equal(a->field, b->field)
 
+/* An address that edges share ranks once. */
+static bool is_best_at_its_address(const struct steer_site_family *family, size_t at,
+				   unsigned bucket)
+{
+	const struct steer_edge *edges = family->edges;
+
+	for (size_t i = 0; i < family->n_edges; i++) {
+		if (addr_ip_eq(&edges[i].addr, &edges[at].addr) &&
+		    rendezvous_score(edges[i].weight, edges[i].id_hash, bucket) >
+			    rendezvous_score(edges[at].weight, edges[at].id_hash, bucket))
+			return false;
+	}
+	return true;
+}
+
 static void check_best_edges(const struct steer_site_family *family, unsigned bucket)
 {
 	const struct steer_edge *edges = family->edges;
@@ -359,8 +378,9 @@ static void check_best_edges(const struct steer_site_family *family, unsigned bu
 		size_t n_better = 0;
 
 		for (size_t i = 0; i < family->n_edges; i++)
-			n_better += rendezvous_score(edges[i].weight, edges[i].id_hash, bucket) >
-				    rendezvous_score(pick->weight, pick->id_hash, bucket);
+			n_better += is_best_at_its_address(family, i, bucket) &&
+				    rendezvous_score(edges[i].weight, edges[i].id_hash, bucket) >
+					    rendezvous_score(pick->weight, pick->id_hash, bucket);
 		assert_int_equal(n_better, rank);
 	}
 }
@@ -434,7 +454,6 @@ static void discard_cached_results(struct planner *planner)
 	memset(planner->is_settled, false, planner->conf->n_services);
 	planner->changes.of_all = ~(region_set)0;
 	planner->partition.has_edge_sets = false;
-	free(TAKE(planner->probes));
 	if (planner->decision)
 		snapshot_unref(&TAKE(planner->decision)->snapshot);
 }
