@@ -188,7 +188,9 @@ struct reach_result {
 	/* While the target was failing, the same kind of probe passed at another address of the
 	 * family. The vantage point's own network is therefore working. */
 	bool is_confirmed;
-	bool is_suspect; /* a client probe still passes, but has failed several times of late */
+	/* A client probe still passes, but has failed several times of late. Another probe still
+	 * fails, but has passed within its last `fall` attempts. */
+	bool is_suspect;
 };
 
 struct reach_results {

@@ -55,6 +55,8 @@ static void judge_by_rise_fall(struct probe_history *history, const struct probe
 		set_failing(history, (enum reach_outcome)sample->outcome);
 	else if (history->n_passed >= (history->has_result || history->starts_down ? rise : 1))
 		set_passing(history);
+	history->result.is_suspect =
+		history->result.outcome != REACH_OK && history->n_failed < fall;
 }
 
 /* The usual duration is the shortest of this period and the last. Packet loss cannot raise it, and

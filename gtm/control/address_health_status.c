@@ -188,8 +188,8 @@ static uint64_t probe_results_hash(const struct view *view, struct reach_results
 					  : view->members[i].records[RECORD_REACH],
 				  hash + view->members[i].state);
 	for (size_t i = 0; i < local.n; i++)
-		hash = hash * 31 + (local.all[i].key << 8 | local.all[i].outcome << 1 |
-				    local.all[i].is_confirmed);
+		hash = hash * 31 + (local.all[i].key << 8 | local.all[i].outcome << 2 |
+				    local.all[i].is_suspect << 1 | local.all[i].is_confirmed);
 	return hash;
 }
 

@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "cluster/model/error_report.h"
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
@@ -527,6 +528,12 @@ static enum probe_verdict judge_target(const struct probes_update *update, struc
 
 	if (at->is_ignored && !probe_state_is_out(at->entry))
 		return VERDICT_UNKNOWN;
+	/* A server treats its vantage points alike, so while one passes, the others fail by chance.
+	 */
+	if (RULE(unanimous_responses) && at->target.check &&
+	    (votes.n_ok || at->votes->is_wavering) &&
+	    !reach_is_connect_failure(at->votes->outcome) && !probe_state_is_out(at->entry))
+		return VERDICT_PASSES;
 	votes.peers = compare_with_peers(update, at);
 	/* The wait for other addresses to show the fault begins with the first signs. */
 	at->may_fail = votes.peers == PEERS_PASS && at->target.layer != LAYER_BASIC &&

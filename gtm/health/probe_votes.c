@@ -116,6 +116,7 @@ static void on_address_vote(const struct reach_result *result, void *arg)
 		return;
 	if (result->outcome != REACH_OK)
 		vote = VOTE_FAILED;
+	votes->is_wavering |= vote == VOTE_FAILED && result->is_suspect;
 	votes->outcome = MAX(votes->outcome, result->outcome);
 	add_vote(&votes->all, count->voters.place, vote, result->is_confirmed);
 	if (vote != VOTE_FAILED || result->has_worked || votes->is_explicit)

@@ -41,6 +41,7 @@ struct address_votes {
 	bool is_local;      /* likewise */
 	struct probe_health all;
 	struct probe_health proven; /* without failures of voters that have never reached it */
+	bool is_wavering;           /* a failing voter has passed recently */
 	enum reach_outcome outcome; /* of a failure */
 };
 /* Adds each vote to the counter that `find` returns for its key, unless that is NULL. `local`
