@@ -182,8 +182,10 @@ void bridge_measure(struct bridge *bridge, uint32_t ip, int region, uint32_t rtt
 		    uint32_t n_samples)
 {
 	uint32_t bytes = htonl(ip);
-	const struct digest_row row = { net_of_ip(span_of(&bytes, 4)), rtt_ms * 1000, 500,
-					n_samples, 0 };
+	const struct digest_row row = { .net = net_of_ip(span_of(&bytes, 4)),
+					.rtt_us = rtt_ms * 1000,
+					.spread_us = 500,
+					.n_samples = n_samples };
 
 	(void)planner_add_rtts(bridge->pilot, regions[region], &(struct member_id){ { 1 } }, &row,
 			       1, bridge->moment.now);
