@@ -2,7 +2,6 @@
 """Pools without a health check: a failed origin is left, a working one is not, and DNS follows the main pools."""
 import collections
 import threading
-import time
 
 import pytest
 
@@ -141,10 +140,8 @@ def test_origins_that_drop_only_the_check_return_with_their_next_response(site):
 def test_error_statuses_cause_no_check(site):
     red, _ = site.pairs["errors"]
     red.answers["/"] = plain("sorry", "503 Service Unavailable")
-    for _ in range(5):
-        assert site.who("errors", 4) == {"sorry": 2, "green": 2}
-        time.sleep(0.2)
-    assert len(red.seen) == 10
+    assert site.who("errors", 80) == {"sorry": 40, "green": 40}
+    assert len(red.seen) == 40
 
 
 def test_dns_follows_the_main_pools(tmp_path):

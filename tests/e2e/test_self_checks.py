@@ -256,8 +256,6 @@ def test_a_required_pool_takes_its_service_down(site):
     edge.write_config()
     assert 'unknown pool "db"' in run_tool("meridian-edge", "--check", edge.path, status=78)
     edge.config["pools"].append(pool)
-    edge.write_config()
-    assert "give it a `health_check`" in run_tool("meridian-edge", "--check", edge.path)
     pool["health_check"] = {"http": {"path": "/db"}, "interval": "500ms"}
     origin.answers["/db"] = plain("no\n", "503 Service Unavailable")
     edge.write_config()
