@@ -28,6 +28,7 @@ enum traffic_count {
 	TRAFFIC_WRITES_HELD,
 	TRAFFIC_WRITES_REFUSED,
 	TRAFFIC_WRITES_WAITING, /* a gauge: at the end of the window */
+	TRAFFIC_NO_ARRIVALS,    /* 1 if it has accepted no connection for NO_ARRIVALS_S */
 	N_TRAFFIC_COUNTS,
 };
 struct traffic {

@@ -23,13 +23,6 @@ enum {
 	REACH_MAX_CHECK_TARGETS = 32768, /* of gossiped checks, and of local ones at edges */
 };
 
-enum {
-	REACH_INTERVAL_MS = 1000, /* of the default probe */
-	REACH_TIMEOUT_MS = 1500, /* of the default probe; the kernel repeats a lost SYN after 1 s */
-	REACH_FALL = 3,          /* failures in a row until a target fails */
-	REACH_RISE = 2,          /* successes in a row until it passes again */
-};
-
 /* ---- the request ---- */
 
 struct reach_region {
@@ -68,6 +61,7 @@ struct reach_endpoints {
 	/* Not gossiped: */
 	bool is_local, has_standby;
 	const struct reach_check *local_check; /* replaces `service` */
+	uint64_t name_id;  /* of its service, if that has only endpoints; else 0 */
 	uint64_t id;       /* of the one endpoint whose own probe this is; else 0 */
 	const char *owner; /* that endpoint, if its probe has a `target` */
 	/* For each address: a hash of the host name that resolves to it, or 0. May be NULL. */
@@ -188,7 +182,7 @@ struct reach_result {
 	/* While the target was failing, the same kind of probe passed at another address of the
 	 * family. The vantage point's own network is therefore working. */
 	bool is_confirmed;
-	/* A client probe still passes, but has failed several times of late. Another probe still
+	/* A client probe still passes, but has failed several times of late. An HTTP probe still
 	 * fails, but has passed within its last `fall` attempts. */
 	bool is_suspect;
 };

@@ -282,8 +282,7 @@ static void note_set_differences(struct route53 *r53, const struct route53_set *
 		{ answer->host && answer->evaluates_target && answer->check.kind == CHECK_HEALTHY,
 		  "EvaluateTargetHealth of an AWS resource becomes the default probe, a TCP "
 		  "connect to ports 80 and 443, which misses a load balancer without healthy "
-		  "targets, and one that has never responded; give the endpoint `probe: {path: "
-		  "/health, statuses: [200-399]}`" },
+		  "targets; give the endpoint `probe: {path: /health}`" },
 		{ answer->host && answer->evaluates_target && answer->check.kind == CHECK_PROBED,
 		  "only the health check is probed, not EvaluateTargetHealth of the AWS resource; "
 		  "make sure that the `probe` goes through that resource" },

@@ -7,6 +7,7 @@
  */
 #include "daemon/probe/probe_history.h"
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
@@ -56,7 +57,7 @@ static void judge_by_rise_fall(struct probe_history *history, const struct probe
 	else if (history->n_passed >= (history->has_result || history->starts_down ? rise : 1))
 		set_passing(history);
 	history->result.is_suspect =
-		history->result.outcome != REACH_OK && history->n_failed < fall;
+		history->result.outcome != REACH_OK && history->n_failed < history->fall;
 }
 
 /* The usual duration is the shortest of this period and the last. Packet loss cannot raise it, and
@@ -81,9 +82,10 @@ static void score_bad_probe(struct probe_history *history, const struct probe_sa
 	if (history->score > 0 && history->state == CLIENT_PROBE_PASSING) {
 		history->state = CLIENT_PROBE_SUSPECT;
 		history->first_failed_at = sample->ended_at;
-		history->peers->n_to_check = SCORE_FAILING;
+		history->peers->n_to_check = RULE(recheck_peers) ? CLIENT_PROBE_RISE : 0;
 	}
-	history->is_intermittent |= history->score > 0 && history->n_failed == 1;
+	history->is_intermittent |=
+		RULE(intermittent_is_loss) && history->score > 0 && history->n_failed == 1;
 	history->score = MIN(history->score + SCORE_BAD_PROBE, (uint32_t)SCORE_FAILING);
 	if (history->score == SCORE_FAILING)
 		history->state = CLIENT_PROBE_FAILING;
@@ -104,7 +106,7 @@ static void judge_by_score(struct probe_history *history, const struct probe_sam
 		score_bad_probe(history, sample);
 	else
 		history->score -= history->score > 0;
-	if (history->n_passed >= SCORE_FAILING) {
+	if (history->n_passed >= CLIENT_PROBE_RISE) {
 		history->state = CLIENT_PROBE_PASSING;
 		history->is_intermittent = false;
 	}
@@ -158,7 +160,7 @@ uint32_t probe_history_interval_ms(const struct probe_history *history)
 {
 	if (!probe_history_is_unsettled(history))
 		return CLIENT_PROBE_INTERVAL_MS;
-	return history->n_failed ? PROBE_LATE_MS : FOLLOW_UP_MS;
+	return history->n_failed ? AFTER_BAD_PROBE_MS : FOLLOW_UP_MS;
 }
 
 /* A late probe is worth waiting for only to learn a new usual duration. */

@@ -51,6 +51,8 @@ struct edge_control {
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
 	struct traffic_window traffic;
+	int64_t n_accepted; /* connections, at the last report */
+	mono_t accepted_at; /* when that last changed */
 	struct outcomes outcomes;
 	struct usual_file usual_file;
 	struct utilization utilization;

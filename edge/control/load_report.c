@@ -7,6 +7,7 @@
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
 
+#include "cluster/model/thresholds.h"
 enum { REPORT_MS = 1000 };
 
 static unsigned count_stale_pools(const struct edge_control *control)
@@ -33,6 +34,17 @@ static uint32_t sample_utilization(struct edge_control *control, uint32_t n_open
 		&control->utilization, &control->env.config->edge->node.capacity, &sample);
 	control->busy_permille = MAX(control->busy_permille, edge_drill_busy_permille(control));
 	return control->busy_permille;
+}
+
+static bool has_no_arrivals(struct edge_control *control)
+{
+	int64_t n = metric_read("meridian_edge_connections_total", NULL);
+	mono_t now = loop_now(control->env.loop);
+
+	if (n != control->n_accepted)
+		control->accepted_at = now;
+	control->n_accepted = n;
+	return n == 0 || mono_diff_ms(now, control->accepted_at) >= NO_ARRIVALS_S * MS_PER_S;
 }
 
 static struct traffic sample_traffic(struct edge_control *control)
@@ -73,6 +85,7 @@ static struct traffic sample_traffic(struct edge_control *control)
 	int64_t n_waiting = metric_read("meridian_edge_writes_waiting", NULL);
 
 	window.counts[TRAFFIC_WRITES_WAITING] = n_waiting > 0 ? (uint32_t)n_waiting : 0;
+	window.counts[TRAFFIC_NO_ARRIVALS] = has_no_arrivals(control);
 	return window;
 }
 

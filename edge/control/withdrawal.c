@@ -5,6 +5,7 @@
  */
 #include "edge/control/withdrawal.h"
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
@@ -30,7 +31,7 @@ unsigned fault_hold_s(unsigned n_faults)
 	unsigned hold_s = n_faults ? FIRST_HOLD_S : 0;
 
 	while (hold_s < MAX_HOLD_S && n_faults-- > 1)
-		hold_s *= 2;
+		hold_s *= HOLD_FACTOR;
 	return hold_s;
 }
 
@@ -130,7 +131,8 @@ static struct peer_counts count_peer_states(const struct withdrawal_peers *peers
 static bool peers_can_take_over(const struct peer_counts *counts, enum self_fault fault)
 {
 	/* This edge has emptied and another is impaired: the overload has followed the clients. */
-	if (fault == SELF_FAULT_WAS_FULL && counts->all[PEER_IMPAIRED])
+	if (RULE(overload_follows_clients) && fault == SELF_FAULT_WAS_FULL &&
+	    counts->all[PEER_IMPAIRED])
 		return false;
 	/* An impaired gateway has decided the same question with a view of all regions. */
 	if (counts->gateways[PEER_WITHDRAWN])
@@ -154,12 +156,14 @@ void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 		return;
 	}
 	bool is_full = fault == SELF_FAULT_FULL || fault == SELF_FAULT_WAS_FULL;
-	bool may_leave = fault >= SELF_FAULT_FULL && !(is_full && withdrawal->stay_s);
+	bool may_leave = fault >= SELF_FAULT_FULL &&
+			 !(RULE(full_edge_stays) && is_full && withdrawal->stay_s);
 	const struct peer_counts counts = count_peer_states(peers, service, is_full, least_mark);
 	bool is_out = (withdrawal->is_out || may_leave) && peers_can_take_over(&counts, fault);
 
 	/* Its gateway has waited already, and a return needs no wait. */
-	bool waits = withdrawal->is_starting || (is_out && !counts.gateways[PEER_WITHDRAWN]);
+	bool waits = withdrawal->is_starting ||
+		     (RULE(withdrawal_waits) && is_out && !counts.gateways[PEER_WITHDRAWN]);
 
 	if (is_out == withdrawal->is_out && !withdrawal->is_starting)
 		withdrawal->n_steps = 0;

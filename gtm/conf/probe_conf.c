@@ -7,6 +7,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "cluster/model/thresholds.h"
 #include "cluster/records/address_probe_record.h"
 #include "cluster/records/region_probe_record.h"
 #include "core/base/error.h"

@@ -237,6 +237,8 @@ static void plan_entry(struct probe_plan *plan, struct planned_service *service,
 	entry.hosts = hosts;
 	entry.addresses = addresses;
 	entry.is_local = true;
+	if (!service->edge_regions)
+		entry.name_id = hash_fixed(span_str(service->lead->service), 0);
 	buf_add(&plan->entries, span_of(&entry, sizeof(entry)));
 	service->n_entries++;
 }

@@ -4,6 +4,7 @@
  */
 #include "gtm/control/address_health_status.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -12,7 +13,7 @@
 #include "core/state/saved_state.h"
 #include "daemon/probe/vantage_points.h"
 
-enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
+enum { MAX_LISTED = 100, MAX_WARNINGS = 10 };
 
 struct address_health {
 	struct loop *loop;
@@ -211,8 +212,8 @@ int address_health_update(struct address_health *health, struct prober *prober,
 	if (r < 0)
 		return err_pass(r);
 	health->view_hash = hash;
-	health->refresh_at =
-		mono_min(address_health_summary(health)->update_at, mono_add_ms(now, REFRESH_MS));
+	health->refresh_at = mono_min(address_health_summary(health)->update_at,
+				      mono_add_ms(now, LOAD_SAMPLE_MS));
 	return 0;
 }
 

@@ -275,10 +275,9 @@ static void check_target_edges(const struct readiness_round *round, const char *
 	}
 }
 
-/* An address that has never passed its probe stays in DNS. Requests that arrive in its region show
- * that only the probe is blocked, but prove nothing about a service's certificate. */
-static void check_target_addresses(const struct readiness_round *round, region_set targets,
-				   region_set regions, json_t *entry)
+/* An address that is left out counts in the capacity check. */
+static void check_target_addresses(const struct readiness_round *round, region_set regions,
+				   json_t *entry)
 {
 	const struct decision *decision = planner_decision(*round->setup.planner);
 	const struct unreachable *set = decision->unreachable;
@@ -291,10 +290,7 @@ static void check_target_addresses(const struct readiness_round *round, region_s
 
 		if (region == NO_REGION || !(regions & region_bit(region)))
 			continue;
-		bool blocks = (targets & region_bit(region)) &&
-			      address->state == UNREACHABLE_NEVER_WORKED &&
-			      (address->service || round->now.rps[region] <= 0);
-		readiness_add(entry, blocks ? READINESS_BLOCKS : READINESS_WARNS, "probe", "%s",
+		readiness_add(entry, READINESS_WARNS, "probe", "%s",
 			      unreachable_text(address, text));
 	}
 }
@@ -351,7 +347,7 @@ void readiness_check_edges(const struct readiness_round *round, size_t lost, reg
 	region_set regions = (targets | others) & ~region_bit(lost);
 
 	check_rescue_path(round, lost, targets, entry);
-	check_target_addresses(round, targets, regions, entry);
+	check_target_addresses(round, regions, entry);
 	EACH_REGION (i, regions) {
 		check_target_problems(round, lost, i, targets & region_bit(i), entry);
 		check_target_edges(round, conf->regions[i].name, targets & region_bit(i), entry);

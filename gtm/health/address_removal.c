@@ -23,21 +23,22 @@ enum {
 	MAX_IDLE_ENTRIES = 65536,
 	SCRATCH_BYTES = 256 * 1024 * 1024,
 };
-enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
+enum { SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
 _Static_assert(N_REACH_OUTCOMES == SAVED_OUTCOME + 1, "each saved value is an outcome");
 
 /* The targets that have something in common, during one update. */
 struct target_group {
 	UT_hash_handle hh;
 	uint64_t key;
-	bool any_ok, any_unknown;
-	uint64_t regions;           /* with targets that are expected to work */
+	bool any_ok, any_unknown, any_has_worked;
+	uint64_t regions;           /* with targets that have votes or a configured probe */
 	uint64_t troubled_regions;  /* with troubled client probes that have removed nothing yet */
-	uint64_t passing_regions;   /* with a passing static address, endpoint or certificate */
+	uint64_t passing_regions;   /* with a passing static address or endpoint */
 	struct address_votes votes; /* of the targets that use one probe */
 	const struct probe_state *failed; /* of a host name: one of its removed addresses */
 	/* Of a service. It has hope unless all its addresses are known to fail. */
 	bool has_non_endpoint, has_own_probes, has_hope;
+	bool has_open_port; /* of an edge: its vantage points are not known to be shut out */
 	/* Of an IP address: */
 	bool is_address, has_path_trouble;
 	bool responds; /* a cleartext or TLS probe has no trouble */
@@ -50,7 +51,6 @@ struct probe_state {
 	UT_hash_handle hh;
 	uint64_t key;
 	struct probed_target *candidate; /* NULL outside an update */
-	bool has_worked;                 /* and no vantage point was blocked at the time */
 	bool is_warned, was_listed;      /* the latter in the last update */
 	enum probe_verdict verdict;
 	struct failback failback;
@@ -70,8 +70,10 @@ struct probed_target {
 	const struct address_votes *votes;
 	struct target_group *address, *family, *service;
 	struct target_group *peers; /* the same probe: by port, or by layer and family */
+	struct target_group *port;  /* the default probe there, at the addresses of its name */
+	struct target_group *edge;
 	struct target_group *paths; /* the cleartext and TLS probes of its family */
-	bool is_ignored, is_served, may_be_link, may_fail;
+	bool is_ignored, is_served, may_be_link, may_be_firewall, may_fail;
 };
 
 struct host_address {
@@ -136,7 +138,7 @@ static struct probe_state *probe_state_get(struct address_removal *probes, uint6
 
 static void probe_state_free(struct address_removal *probes, struct probe_state *entry)
 {
-	probes->summary.memory_revision++;
+	probes->summary.memory_revision += entry->failback.state != FAILBACK_IN;
 	/* The analyzer believes that a table which is not empty may have no first item. */
 	TABLE_DELETE(probes->entries, entry); /* NOLINT(clang-analyzer-core.NullDereference) */
 	free(entry);
@@ -152,7 +154,6 @@ static void inherit_failure(struct address_removal *probes, struct probe_state *
 {
 	probes->summary.memory_revision += !probe_state_is_out(entry);
 	entry->failback = (struct failback){ FAILBACK_OUT, .shed_permille = ALL_PERMILLE };
-	entry->has_worked |= from->has_worked;
 	entry->failure = from->failure;
 }
 
@@ -275,11 +276,10 @@ static void count_target_votes(struct probes_update *update, struct reach_result
 			&target_group_get(update, target->local_key ?: target->key)->votes;
 
 		*votes = (struct address_votes){ target->local_key ? "" : target->region_name,
-						 target->check, .is_local = target->local_key };
+						 .is_local = target->local_key };
 		if (target->check && target->addr.len == 0) {
 			votes->all.n_ok = target->check->is_inverted;
 			votes->all.n_failed = !target->check->is_inverted;
-			votes->proven = votes->all;
 			votes->outcome = REACH_UNRESOLVED;
 		}
 		at->votes = votes;
@@ -291,13 +291,6 @@ static void count_target_votes(struct probes_update *update, struct reach_result
 }
 
 /* ---- peers ---- */
-
-/* The votes that count. If a firewall admits only some vantage points, or has never admitted any,
- * the failure of the others proves nothing. */
-static const struct probe_health *counted_votes(const struct probed_target *at)
-{
-	return at->entry->has_worked && !at->votes->all.n_ok ? &at->votes->all : &at->votes->proven;
-}
 
 static bool is_path_outcome(enum reach_outcome outcome)
 {
@@ -313,16 +306,16 @@ static bool client_probe_is_ignored(const struct probes_update *update,
 {
 	const struct probe_state *port =
 		probe_state_find(update->probes, reach_key(&at->target.addr, NULL));
-	const struct probe_health *votes = counted_votes(at);
+	const struct probe_health *votes = &at->votes->all;
 
 	if (!port || !port->candidate || !(votes->n_ok + votes->n_failed))
 		return true;
-	const struct probe_health *connects = &port->candidate->votes->proven;
-	if (at->target.layer <= LAYER_TLS && votes->n_ok + votes->n_failed < MIN(connects->n_ok, 2))
+	const struct probe_health *connects = &port->candidate->votes->all;
+	if (RULE(client_probe_quorum) && at->target.layer <= LAYER_TLS &&
+	    votes->n_ok + votes->n_failed < MIN(connects->n_ok, (int)QUORUM_VOTES))
 		return true;
-	return at->votes->outcome != REACH_UNRELIABLE &&
-	       (connects->n_ok <= connects->n_credible ||
-		reach_is_connect_failure(at->votes->outcome));
+	return RULE(closed_port_first) && at->votes->outcome != REACH_UNRELIABLE &&
+	       (!connects->n_ok || reach_is_connect_failure(at->votes->outcome));
 }
 
 static void join_client_probe(struct probes_update *update, struct probed_target *at)
@@ -335,8 +328,6 @@ static void join_client_probe(struct probes_update *update, struct probed_target
 		update,
 		hash_fixed(span_str(host), (addr_ip(&target->addr).len + target->layer) << 24));
 	at->is_ignored = client_probe_is_ignored(update, at);
-	if (target->layer == LAYER_CERTIFICATE && at->votes->all.n_ok)
-		at->peers->passing_regions |= region;
 	if (target->layer > LAYER_TLS)
 		at->paths = at->peers;
 	if (at->is_ignored)
@@ -361,11 +352,27 @@ static void join_basic_group(struct target_group *group, const struct probed_tar
 	const struct probe_health *votes = &at->votes->all;
 
 	group->any_ok |= votes->n_ok > 0;
+	group->any_has_worked |= at->votes->has_worked;
 	group->any_unknown |= votes->n_ok + votes->n_failed == 0;
 	if (votes->n_ok && !at->target.edge)
 		group->passing_regions |= UINT64_C(1) << at->target.region;
-	if (at->target.check || at->entry->has_worked || at->votes->proven.n_failed)
+	if (at->target.check || votes->n_ok || votes->n_failed)
 		group->regions |= UINT64_C(1) << at->target.region;
+}
+
+static bool is_shut_out(const struct address_votes *votes)
+{
+	return votes->all.n_failed > votes->all.n_ok && reach_is_connect_failure(votes->outcome);
+}
+
+static void join_default_probe(struct probes_update *update, struct probed_target *at)
+{
+	const struct reach_endpoints *endpoints = at->target.endpoints;
+	uint64_t name = endpoints ? endpoints->name_id : 0;
+
+	at->port = target_group_get(
+		update, hash_fixed(SPAN_LIT("port"), name + addr_port(&at->target.addr)));
+	join_basic_group(at->port, at);
 }
 
 static void join_target_groups(struct probes_update *update, struct probed_target *at)
@@ -385,6 +392,9 @@ static void join_target_groups(struct probes_update *update, struct probed_targe
 	}
 	at->family = target_group_get(update, hash_fixed(service, ip.len << 16));
 	at->paths = target_group_get(update, hash_fixed(SPAN_NONE, ip.len << 24));
+	if (target->edge)
+		at->edge = target_group_get(
+			update, hash_keyed(span_of(target->edge->id.bytes, MEMBER_ID_BYTES)) + 1);
 	if (target->layer != LAYER_BASIC) {
 		join_client_probe(update, at);
 		return;
@@ -393,8 +403,12 @@ static void join_target_groups(struct probes_update *update, struct probed_targe
 	join_basic_group(address, at);
 	join_basic_group(at->family, at);
 	join_basic_group(at->peers, at);
-	if (!target->check)
+	if (at->edge && (!target->check || !update->request->n_default_ports))
+		at->edge->has_open_port |= !is_shut_out(at->votes);
+	if (!target->check) {
+		join_default_probe(update, at);
 		return;
+	}
 	at->service = target_group_get(update, hash_fixed(service, UINT64_MAX));
 	at->service->any_ok |= at->votes->all.n_ok > 0;
 	at->service->has_non_endpoint |= !target->endpoints;
@@ -418,6 +432,15 @@ static bool target_has_no_peers(const struct probed_target *at)
 static bool fails_in_many_regions(const struct target_group *group)
 {
 	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
+}
+
+/* True for a port or a certificate that no address of the name has offered, at an address that
+ * works otherwise. The default probe cannot know which of them clients use. */
+static bool target_is_unused(const struct probed_target *at)
+{
+	if (at->target.check || at->target.layer == LAYER_QUIC || at->votes->has_worked)
+		return false;
+	return at->address->any_has_worked && !(at->port ?: at->peers)->any_ok;
 }
 
 /* Such a probe is more likely misconfigured, or its port has been closed on purpose, or the vantage
@@ -462,7 +485,7 @@ static bool fails_only_here(const struct probes_update *update, const struct pro
 		elsewhere.troubled |= update->path_voters[i][is_v6].troubled;
 	}
 	return __builtin_popcountll(at->votes->all.failed_regions & elsewhere.all &
-				    ~elsewhere.troubled) > 1;
+				    ~elsewhere.troubled) >= QUORUM_REGIONS;
 }
 
 static enum probe_peers_state compare_with_peers(const struct probes_update *update,
@@ -470,13 +493,16 @@ static enum probe_peers_state compare_with_peers(const struct probes_update *upd
 {
 	bool may_be_loss = at->target.layer != LAYER_BASIC || reach_is_timeout(at->votes->outcome);
 
+	if (target_is_unused(at))
+		return PEERS_FAIL;
 	if (target_has_no_peers(at))
 		return PEERS_NONE;
-	if (fails_only_here(update, at))
+	if (RULE(fails_only_here) && fails_only_here(update, at))
 		return PEERS_PASS;
-	if (probe_fails_everywhere(at))
+	if (RULE(probe_fails_everywhere) && probe_fails_everywhere(at))
 		return PEERS_FAIL;
-	if (may_be_loss && (at->paths->troubled_regions & ~(UINT64_C(1) << at->target.region)))
+	if (RULE(troubled_peers) && may_be_loss &&
+	    (at->paths->troubled_regions & ~(UINT64_C(1) << at->target.region)))
 		return PEERS_TROUBLED;
 	return PEERS_PASS;
 }
@@ -488,21 +514,13 @@ static void remember_votes(struct probes_update *update, struct probed_target *a
 	const struct probe_health *all = &at->votes->all;
 	const enum reach_outcome outcome = at->votes->outcome;
 	struct probe_state *entry = at->entry;
-	bool had_worked = entry->has_worked;
 
-	if (all->n_ok && !at->target.check)
-		entry->has_worked = all->n_failed == at->votes->proven.n_failed;
-	/* A certificate is expected where the region has a valid one. Other regions prove nothing:
-	 * this one may have a placeholder behind a CDN. */
-	else if (outcome >= REACH_CERT_EXPIRED && outcome <= REACH_CERT_WRONG_NAME)
-		entry->has_worked |= at->peers->passing_regions >> at->target.region & 1;
-	update->probes->summary.memory_revision += entry->has_worked != had_worked;
 	if (all->n_failed > all->n_ok)
 		entry->failure = (struct probe_failure){ outcome, all->n_failed,
 							 (uint16_t)(all->n_failed + all->n_ok),
 							 entry->failure.at };
 	double load_rps = at->target.edge ? at->target.edge->load_rps : 0;
-	double age = (double)mono_diff_ms(update->now, entry->listed_at) / USUAL_PERIOD_MS;
+	double age = (double)mono_diff_ms(update->now, entry->listed_at) / USUAL_LOAD_HALF_LIFE_MS;
 
 	entry->usual_rps = fmax(load_rps, entry->usual_rps * exp2(-age));
 	at->is_served = load_rps > 0 && 100 * load_rps >= SERVED_PCT * entry->usual_rps;
@@ -522,29 +540,50 @@ static bool fault_may_be_link(const struct probes_update *update, const struct p
 	       is_path_outcome(at->votes->outcome) && (at->votes->all.n_ok || !other_port_works);
 }
 
+/* A firewall that admits only clients stops the probes from connecting, while requests arrive on
+ * new connections. An edge of a large region has only an estimate of its own load. */
+static bool fault_may_be_firewall(const struct probed_target *at)
+{
+	const struct view_member *edge = at->target.edge;
+
+	if (!at->is_served || !reach_is_connect_failure(at->votes->outcome))
+		return false;
+	return edge->load_is_share ? at->may_be_link : !edge->traffic.counts[TRAFFIC_NO_ARRIVALS];
+}
+
+static bool clients_outvote(const struct probed_target *at)
+{
+	/* The stray requests of a removed address prove nothing. */
+	if (!at->is_served || probe_state_is_out(at->entry))
+		return false;
+	if (RULE(clients_outvote_link) && at->may_be_link &&
+	    __builtin_popcountll(at->votes->all.failed_regions) < QUORUM_REGIONS)
+		return true;
+	/* The clients may all use a port or an address that is open. */
+	return at->may_be_firewall && !at->edge->has_open_port;
+}
+
 static enum probe_verdict judge_target(const struct probes_update *update, struct probed_target *at)
 {
-	struct probe_health votes = *counted_votes(at);
+	struct probe_health votes = at->votes->all;
 
 	if (at->is_ignored && !probe_state_is_out(at->entry))
 		return VERDICT_UNKNOWN;
-	/* A server treats its vantage points alike, so while one passes, the others fail by chance.
-	 */
+	/* A server treats all vantage points alike: if one passes, the others fail by chance. */
 	if (RULE(unanimous_responses) && at->target.check &&
 	    (votes.n_ok || at->votes->is_wavering) &&
 	    !reach_is_connect_failure(at->votes->outcome) && !probe_state_is_out(at->entry))
 		return VERDICT_PASSES;
 	votes.peers = compare_with_peers(update, at);
 	/* The wait for other addresses to show the fault begins with the first signs. */
-	at->may_fail = votes.peers == PEERS_PASS && at->target.layer != LAYER_BASIC &&
-		       probes_are_troubled(&votes);
-	votes.quorum = update->view->n_members == 1 ? 1 : 2;
+	at->may_fail = RULE(wait_from_first_signs) && votes.peers == PEERS_PASS &&
+		       at->target.layer != LAYER_BASIC && probes_are_troubled(&votes);
+	votes.quorum = update->view->n_members == 1 ? 1 : QUORUM_VOTES;
 	if (at->votes->is_local)
 		votes.quorum = at->target.addr.len ? update->n_gtms / 2 + 1 : 1;
 	at->may_be_link = fault_may_be_link(update, at);
-	/* The stray requests of a removed address prove nothing. */
-	return probe_judge(&votes,
-			   at->may_be_link && at->is_served && !probe_state_is_out(at->entry));
+	at->may_be_firewall = RULE(clients_outvote_firewall) && fault_may_be_firewall(at);
+	return probe_judge(&votes, clients_outvote(at));
 }
 
 static const char *probed_service(const struct reach_target *target)
@@ -563,8 +602,10 @@ static struct unreachable_address describe_address(const struct probed_target *a
 						   enum unreachable_state state)
 {
 	const struct reach_target *target = &at->target;
-	bool may_be_link =
-		at->may_be_link && __builtin_popcountll(at->votes->all.failed_regions) == 1;
+	bool may_be_link = at->may_be_link &&
+			   __builtin_popcountll(at->votes->all.failed_regions) < QUORUM_REGIONS;
+	bool may_be_blocked = (target->layer == LAYER_BASIC && at->is_served) ||
+			      (!target->check && !at->votes->has_worked);
 
 	if (target->layer == LAYER_QUIC && state <= UNREACHABLE_DAMPED)
 		state = UNREACHABLE_NO_HTTP3;
@@ -577,8 +618,8 @@ static struct unreachable_address describe_address(const struct probed_target *a
 		.endpoint_id = target->endpoints ? target->endpoints->id : 0,
 		.owner = target->endpoints ? target->endpoints->owner : NULL,
 		.is_last = state == UNREACHABLE_REMOVED && at->service && !at->service->has_hope,
-		.may_be_harmless = state == UNREACHABLE_EVERYWHERE &&
-				   (may_be_link || (target->layer == LAYER_BASIC && at->is_served)),
+		.may_be_harmless =
+			state == UNREACHABLE_EVERYWHERE && (may_be_link || may_be_blocked),
 		.state = state,
 		.outcome = at->entry->failure.outcome,
 		.n_failing = at->entry->failure.n_failing,
@@ -603,7 +644,7 @@ static void list_failing(struct probes_update *update, const struct probed_targe
 	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)),
 					  hash_fixed(span_str(address.edge ?: address.region),
 						     hash_fixed(span_str(address.service), 0)));
-	if (state < UNREACHABLE_NEVER_WORKED || at->entry->is_warned)
+	if (state <= UNREACHABLE_DAMPED || at->entry->is_warned)
 		return;
 	at->entry->is_warned = true;
 	LOG_WARN("steer.address_unverified", KV_TARGET(at),
@@ -633,15 +674,19 @@ static void log_address_change(const struct probed_target *at, enum probe_verdic
 }
 
 /* How long the verdict must last. Client probes find a fault by chance, so its extent shows late.
- * After a failure of all addresses, they recover a few seconds apart. */
+ * After a failure of all addresses, they recover a few seconds apart. A firewall does not show at
+ * all ports at once. */
 static int64_t removal_wait_ms(const struct probed_target *at, enum probe_verdict verdict)
 {
 	if (verdict == VERDICT_SPREADING)
 		return SAME_OUTAGE_MS;
-	if (verdict == VERDICT_UNCONFIRMED || at->target.layer != LAYER_BASIC ||
-	    at->entry->verdict == VERDICT_EVERYWHERE)
+	if (RULE(confirm_few_votes) && verdict == VERDICT_UNCONFIRMED)
 		return CONFIRM_MS;
-	return 0;
+	if (RULE(confirm_client_probes) && at->target.layer != LAYER_BASIC)
+		return CONFIRM_MS;
+	if (RULE(confirm_after_everywhere) && at->entry->verdict == VERDICT_EVERYWHERE)
+		return CONFIRM_MS;
+	return at->may_be_firewall ? CONFIRM_MS : 0;
 }
 
 /* A slow probe needs longer for its first result after a restart. */
@@ -664,7 +709,8 @@ static void follow_verdict(struct probes_update *update, const struct probed_tar
 	bool fails = verdict >= VERDICT_SPREADING;
 	mono_t now = update->now;
 	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
-	bool is_suspect = at->target.edge && at->target.edge->state == MEMBER_SUSPECT;
+	bool is_suspect = RULE(spare_suspect_edges) && at->target.edge &&
+			  at->target.edge->state == MEMBER_SUSPECT;
 
 	entry->failing_since = fails || (at->may_fail && verdict == VERDICT_PASSES)
 				       ? mono_min(entry->failing_since, now)
@@ -686,19 +732,16 @@ static void follow_verdict(struct probes_update *update, const struct probed_tar
 
 		failback_pass(failback, &(struct failback_pace){ .wait_ms = wait_ms }, now);
 	}
-	update->is_waiting |= fails != probe_state_is_out(entry) ||
-			      (verdict > VERDICT_PASSES && at->is_served && !fails);
+	update->is_waiting |=
+		fails != probe_state_is_out(entry) ||
+		(verdict > VERDICT_PASSES && at->is_served && !fails && !target_is_unused(at));
 }
 
-/* A host may need no certificate, unless it has one elsewhere: a failover then depends on it. */
-static bool has_never_worked(const struct probed_target *at)
+/* An unused port is normal, and so is a placeholder certificate behind a CDN. */
+static bool failure_is_expected(const struct probed_target *at)
 {
-	if (!at->votes->all.n_failed || at->votes->all.n_ok || counted_votes(at)->n_failed)
-		return false;
-	if (at->target.layer != LAYER_BASIC)
-		return (at->target.layer != LAYER_CERTIFICATE || at->peers->passing_regions) &&
-		       !reach_is_connect_failure(at->votes->outcome);
-	return at->target.is_first_port && !at->address->any_ok;
+	return target_is_unused(at) &&
+	       (at->target.layer == LAYER_BASIC || at->target.layer == LAYER_CERTIFICATE);
 }
 
 static void evaluate_target(struct probes_update *update, struct probed_target *at)
@@ -725,12 +768,11 @@ static void evaluate_target(struct probes_update *update, struct probed_target *
 		list_failing(update, at,
 			     verdict == VERDICT_PASSES ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
 		state = ADDRESS_UNREACHABLE;
-	} else if (verdict == VERDICT_EVERYWHERE) {
-		list_failing(update, at, UNREACHABLE_EVERYWHERE);
-	} else if (verdict == VERDICT_OUTVOTED) {
-		list_failing(update, at, UNREACHABLE_OUTVOTED);
-	} else if (has_never_worked(at)) {
-		list_failing(update, at, UNREACHABLE_NEVER_WORKED);
+	} else if (verdict == VERDICT_EVERYWHERE || verdict == VERDICT_OUTVOTED) {
+		if (!failure_is_expected(at))
+			list_failing(update, at,
+				     verdict == VERDICT_OUTVOTED ? UNREACHABLE_OUTVOTED
+								 : UNREACHABLE_EVERYWHERE);
 	} else if (at->votes->all.n_ok) {
 		state = ADDRESS_REACHABLE;
 	}
@@ -886,14 +928,11 @@ void address_removal_save(const struct address_removal *probes, struct buf *out)
 	struct probe_state *entry, *next;
 
 	TABLE_FOREACH (probes->entries, entry, next) {
-		uint8_t bits = entry->has_worked ? SAVED_HAS_WORKED : 0;
-
-		if (probe_state_is_out(entry))
-			bits |= (uint8_t)(SAVED_IS_OUT | entry->failure.outcome);
-		for (int shift = 56; bits && shift >= 0; shift -= 8)
+		if (!probe_state_is_out(entry))
+			continue;
+		for (int shift = 56; shift >= 0; shift -= 8)
 			buf_add_byte(out, (uint8_t)(entry->key >> shift));
-		if (bits)
-			buf_add_byte(out, bits);
+		buf_add_byte(out, (uint8_t)(SAVED_IS_OUT | entry->failure.outcome));
 	}
 }
 
@@ -904,15 +943,15 @@ void address_removal_load(struct address_removal *probes, struct span bytes, mon
 	for (;;) {
 		uint64_t key = cursor_u64(&cursor);
 		uint8_t bits = cursor_u8(&cursor);
-		struct probe_state *entry = cursor.failed ? NULL : probe_state_get(probes, key);
 
-		if (!entry)
+		if (cursor.failed)
 			return;
-		entry->has_worked = bits & SAVED_HAS_WORKED;
+		struct probe_state *entry =
+			bits & SAVED_IS_OUT ? probe_state_get(probes, key) : NULL;
+		if (!entry)
+			continue;
 		entry->listed_at = now;
 		entry->failure = (struct probe_failure){ bits & SAVED_OUTCOME, .at = now };
-		if (bits & SAVED_IS_OUT)
-			entry->failback =
-				(struct failback){ FAILBACK_OUT, .shed_permille = ALL_PERMILLE };
+		entry->failback = (struct failback){ FAILBACK_OUT, .shed_permille = ALL_PERMILLE };
 	}
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * address_removal: decides from the votes on per-address probes which addresses are
- * left out of DNS answers (docs/guides/dns/probes.md). It remembers which addresses have worked.
+ * left out of DNS answers (docs/guides/dns/probes.md).
  * Pure except for its log lines. One thread at a time.
  */
 #pragma once
@@ -41,7 +41,7 @@ struct address_summary {
 };
 const struct address_summary *address_removal_summary(const struct address_removal *probes);
 
-/* The targets that have been seen working or are removed. Saving appends to `out`. */
+/* The targets that are removed. Saving appends to `out`. */
 enum { ADDRESS_REMOVAL_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
 void address_removal_save(const struct address_removal *probes, struct buf *out);
 void address_removal_load(struct address_removal *probes, struct span bytes, mono_t now);

@@ -7,6 +7,7 @@
 
 #include <math.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "gtm/health/endpoint_share.h"
@@ -62,9 +63,9 @@ static enum finding finding_no_contact(const struct region_health *health,
 	bool is_silent = contact->state == CONTACT_SILENT;
 	/* Probe results lag behind edges that are known to have stopped. */
 	bool is_seen = votes->n_ok > votes->n_failed &&
-		       (is_silent || mono_diff_ms(now, contact->since) > SAME_OUTAGE_MS);
+		       (is_silent || mono_diff_ms(now, contact->since) > PROBE_LAG_MS);
 
-	if (is_seen && !mono_before(health->healthy_at, now))
+	if (RULE(probes_replace_gossip) && is_seen && !mono_before(health->healthy_at, now))
 		return FINDING_PROBES_ONLY;
 	if (!contact->is_held)
 		return is_silent ? FINDING_NO_LIVE_EDGE : FINDING_GONE;
@@ -93,7 +94,7 @@ static enum finding health_finding(struct region_health *health, const struct fa
 		health->healthy_at = now;
 	else /* also if it was healthy at this same instant */
 		health->healthy_at = mono_min(health->healthy_at, mono_add_us(now, -1));
-	if (region_is_starting(health, signals, now))
+	if (RULE(starting_region) && region_is_starting(health, signals, now))
 		return FINDING_STARTING;
 	if (signals->edges.known)
 		finding = signals->contact->state == CONTACT_LIVE
@@ -115,16 +116,16 @@ static enum finding health_finding(struct region_health *health, const struct fa
 
 /* ---- over time ---- */
 
-enum { SHORT_OUTAGE_MS = 30 * 1000 };
-
 /* After a short outage, caches are warm and many clients have never left. */
 struct failback_pace health_pace(const struct failback *failback, int64_t outage_ms,
 				 const struct failover_conf *conf, mono_t now)
 {
-	static const uint16_t steps[] = { 100, 250, 500, ALL_PERMILLE };
+	static const uint16_t steps[] = { SLOW_START_FIRST_PERMILLE, SLOW_START_SECOND_PERMILLE,
+					  SLOW_START_THIRD_PERMILLE, ALL_PERMILLE };
 	double penalty = fmax(1, failback_penalty(failback, conf->flap_half_life_ms, now));
-	int64_t slow_start_ms = outage_ms >= SHORT_OUTAGE_MS ? conf->slow_start_ms
-							     : MIN(conf->slow_start_ms, outage_ms);
+	int64_t slow_start_ms = RULE(short_slow_start) && outage_ms < SHORT_OUTAGE_MS
+					? MIN(conf->slow_start_ms, outage_ms)
+					: conf->slow_start_ms;
 
 	return (struct failback_pace){ (int64_t)((double)conf->return_after_ms * penalty * penalty),
 				       slow_start_ms / (int64_t)(ARRAY_LEN(steps) - 1), steps };
@@ -153,12 +154,14 @@ void health_follow(struct region_health *health, const struct failover_conf *con
 {
 	struct failback *failback = &health->failback;
 	bool is_new = health->finding == FINDING_UNKNOWN && !health->was_ever_up;
-	bool was_false_alarm =
-		health->finding == FINDING_NO_LIVE_EDGE && finding == FINDING_LAST_KNOWN;
+	bool was_false_alarm = RULE(false_alarm_returns) &&
+			       health->finding == FINDING_NO_LIVE_EDGE &&
+			       finding == FINDING_LAST_KNOWN;
 
-	health->needed_until = is_needed || is_new ? MONO_NEVER
-						   : mono_min(health->needed_until,
-							      mono_add_ms(now, RETURN_GRACE_MS));
+	health->needed_until =
+		(RULE(needed_region_returns) && is_needed) || is_new
+			? MONO_NEVER
+			: mono_min(health->needed_until, mono_add_ms(now, RETURN_GRACE_MS));
 	if (failback->state == FAILBACK_OUT)
 		health->outage_ms = mono_diff_ms(now, health->left_at);
 	const struct failback_pace pace = health_pace(failback, health->outage_ms, conf, now);
@@ -188,7 +191,7 @@ bool site_health_is_steady(const struct planner_site *site, mono_t now)
 	if (site->signals.probes.has_votes &&
 	    mono_before(site->signals.probes_expire_at, MONO_NEVER))
 		return false;
-	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= SAME_OUTAGE_MS)
+	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= PROBE_LAG_MS)
 		return false;
 	return !site->has_moved && !health->standby.is_waiting &&
 	       health->permille == (finding_works(health->finding) ? ALL_PERMILLE : 0);

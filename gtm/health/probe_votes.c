@@ -4,14 +4,19 @@
  */
 #include "gtm/health/probe_votes.h"
 
-#include "core/base/hash.h"
+#include "cluster/model/rules.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
 static bool has_majority(unsigned n_for, unsigned n_against, uint64_t regions,
 			 const struct probe_health *votes)
 {
-	return n_for > n_against &&
-	       __builtin_popcountll(regions) >= MIN(2, __builtin_popcountll(votes->voter_regions));
+	int n_regions = MIN((int)QUORUM_REGIONS, __builtin_popcountll(votes->voter_regions));
+
+	/* The voters of one region share their path. */
+	if (RULE(majority_of_regions) && __builtin_popcountll(regions) < n_regions)
+		return false;
+	return n_for > n_against;
 }
 
 bool probes_are_troubled(const struct probe_health *votes)
@@ -20,15 +25,18 @@ bool probes_are_troubled(const struct probe_health *votes)
 			    votes->troubled_regions, votes);
 }
 
-enum probe_verdict probe_judge(const struct probe_health *votes, bool is_served)
+enum probe_verdict probe_judge(const struct probe_health *votes, bool is_outvoted)
 {
-	unsigned n_credible = votes->peers == PEERS_NONE ? votes->n_failed : votes->n_credible;
+	/* A voter that reaches nothing else may have lost its own network. */
+	unsigned n_credible = RULE(credible_voters) && votes->peers != PEERS_NONE
+				      ? votes->n_credible
+				      : votes->n_failed;
 
 	if (votes->n_ok && !has_majority(n_credible, votes->n_ok, votes->failed_regions, votes))
 		return VERDICT_PASSES;
 	if (!votes->n_failed)
 		return VERDICT_UNKNOWN;
-	if (is_served && __builtin_popcountll(votes->failed_regions) == 1)
+	if (is_outvoted)
 		return VERDICT_OUTVOTED;
 	if (votes->peers == PEERS_FAIL)
 		return VERDICT_EVERYWHERE;
@@ -119,8 +127,7 @@ static void on_address_vote(const struct reach_result *result, void *arg)
 	votes->is_wavering |= vote == VOTE_FAILED && result->is_suspect;
 	votes->outcome = MAX(votes->outcome, result->outcome);
 	add_vote(&votes->all, count->voters.place, vote, result->is_confirmed);
-	if (vote != VOTE_FAILED || result->has_worked || votes->is_explicit)
-		add_vote(&votes->proven, count->voters.place, vote, result->is_confirmed);
+	votes->has_worked |= result->has_worked;
 }
 
 void probe_votes_count_addresses(const struct view *view, struct reach_results local,

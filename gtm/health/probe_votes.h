@@ -23,24 +23,23 @@ struct probe_health {
 enum probe_verdict {
 	VERDICT_UNKNOWN,
 	VERDICT_PASSES,
-	VERDICT_OUTVOTED,   /* it fails from one region, but clients reach it */
+	VERDICT_OUTVOTED,   /* it fails, but clients reach it */
 	VERDICT_EVERYWHERE, /* its peers fail too, so moving clients cannot help */
 	/* The rest are failures. The first two must last a while before they count. */
 	VERDICT_SPREADING,   /* its peers may be about to fail too */
 	VERDICT_UNCONFIRMED, /* the vantage points may be at fault */
 	VERDICT_FAILS,
 };
-/* `is_served`: the fault may be on the vantage points' link, and clients still arrive. */
-enum probe_verdict probe_judge(const struct probe_health *votes, bool is_served);
+/* `is_outvoted`: clients show that a failure concerns only the vantage points. */
+enum probe_verdict probe_judge(const struct probe_health *votes, bool is_outvoted);
 /* True if most voters have trouble, in two regions if voters are in several. */
 bool probes_are_troubled(const struct probe_health *votes);
 
 struct address_votes {
 	const char *region; /* the address's; set by the caller */
-	bool is_explicit;   /* likewise: a failure counts even if the probe has never passed */
 	bool is_local;      /* likewise */
 	struct probe_health all;
-	struct probe_health proven; /* without failures of voters that have never reached it */
+	bool has_worked;            /* from one of its voters, since that started */
 	bool is_wavering;           /* a failing voter has passed recently */
 	enum reach_outcome outcome; /* of a failure */
 };

@@ -237,16 +237,12 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 	static const char *const consequences[] = {
 		[UNREACHABLE_REMOVED] = "it is left out of DNS answers",
 		[UNREACHABLE_DAMPED] = "it has been flapping, and stays out of DNS answers for now",
-		[UNREACHABLE_NEVER_WORKED] =
-			("this port has never been seen working, so its failure does not remove "
-			 "the address from DNS answers; check the firewall and the port "
-			 "(docs/guides/dns/probes.md)"),
 		[UNREACHABLE_EVERYWHERE] = ("the probe passes nowhere else either, so the address "
 					    "stays in DNS answers"),
 		[UNREACHABLE_NO_HTTP3] = "HTTPS records omit h3; check the firewall",
 		[UNREACHABLE_OUTVOTED] =
 			("clients still reach it, so it stays in DNS answers; check "
-			 "the link from the region that sends the probes"),
+			 "the firewall and the vantage points' network"),
 	};
 	char addr[ADDR_TEXT_MAX], votes[128] = " again";
 	bool passes = address->state == UNREACHABLE_DAMPED;
@@ -263,9 +259,6 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 		consequences[address->is_last ? UNREACHABLE_EVERYWHERE : address->state];
 	if (address->owner && !address->is_last && !passes)
 		consequence = "the failure counts against that endpoint";
-	else if (address->state == UNREACHABLE_NEVER_WORKED && address->service)
-		consequence =
-			"it stays in DNS answers; install the certificate that other regions have";
 	else if (address->is_endpoint && consequence == consequences[UNREACHABLE_REMOVED])
 		consequence = "it is left out of DNS answers unless its name fails open";
 	snprintf(text, UNREACHABLE_TEXT_MAX, "%s (%s%s in %s) %s the %s%s%s: %s",

@@ -8,12 +8,11 @@
 #include "gtm/health/site_votes.h"
 
 enum unreachable_state {
-	UNREACHABLE_REMOVED,      /* left out of DNS answers */
-	UNREACHABLE_DAMPED,       /* passes again, but is left out because it has been flapping */
-	UNREACHABLE_NEVER_WORKED, /* answered: the default probe has never seen it working */
-	UNREACHABLE_EVERYWHERE,   /* answered: the same probe fails at all other addresses too */
-	UNREACHABLE_NO_HTTP3,     /* answered, but HTTPS records do not list h3 for it */
-	UNREACHABLE_OUTVOTED,     /* answered: it fails from one region, but clients reach it */
+	UNREACHABLE_REMOVED,    /* left out of DNS answers */
+	UNREACHABLE_DAMPED,     /* passes again, but is left out because it has been flapping */
+	UNREACHABLE_EVERYWHERE, /* answered: the same probe fails at all other addresses too */
+	UNREACHABLE_NO_HTTP3,   /* answered, but HTTPS records do not list h3 for it */
+	UNREACHABLE_OUTVOTED,   /* answered: it fails, but clients reach it */
 };
 
 struct unreachable_address {
@@ -25,7 +24,7 @@ struct unreachable_address {
 	uint64_t endpoint_id; /* of the endpoint whose own probe fails; else 0 */
 	const char *owner;    /* that endpoint, if the address is its probe's `target`; else NULL */
 	bool is_last; /* it is down, but answered, because all of its service's addresses are */
-	bool may_be_harmless; /* it fails everywhere, but requests arrive or one region sees it */
+	bool may_be_harmless; /* it fails everywhere, but clients may not notice */
 	enum unreachable_state state;
 	enum reach_outcome outcome;
 	uint16_t n_failing, n_vantage_points;

@@ -107,21 +107,31 @@ def test_an_explicit_probe_removes_a_static_address_that_never_worked(static, sc
         wait_for(static, [second])
 
 
-def test_the_default_probe_of_static_addresses_survives_a_restart_and_can_be_turned_off(static):
+def test_the_default_probe_removes_an_address_that_never_worked_and_can_be_turned_off(static):
     gtm, (first, second) = static.gtms["gtm-1"], static.static
-    gtm.config["state_directory"] = str(static.folder)
     gtm.write_config()
     with socket.create_server((first, 443)):
-        with socket.create_server((second, 443)):
-            gtm.start()
-            until(lambda: static.metric("gtm-1", REACHABLE) == 2, "both pass", 90, pause_s=0.2)
-            assert gtm.stop() == 0
         gtm.start()
+        wait_for(static, [first])
+        with socket.create_server((second, 443)):
+            wait_for(static, [first, second])
+            until(lambda: not static.status("gtm-1")["addresses"]["failing"], "the unused port 80 is no failure")
         wait_for(static, [first])
         gtm.config["steering"]["default_probe"] = False
         reload(gtm)
         wait_for(static, [first, second])
         until(lambda: static.metric("gtm-1", "meridian_probe_address_targets") == 0, "nothing is probed", 90)
+
+
+def test_a_port_counts_only_for_the_names_that_serve_it(static):
+    gtm, (first, second) = static.gtms["gtm-1"], static.static
+    gtm.config["regions"] = [{"name": "control"}]
+    steered(gtm)[:] = [{"name": name, "endpoints": {"control": [ip]}} for name, ip in ((WWW, first), (EVERYWHERE, second))]
+    gtm.write_config()
+    with socket.create_server((first, 443)), socket.create_server((first, 80)), socket.create_server((second, 443)):
+        gtm.start()
+        until(lambda: static.metric("gtm-1", "meridian_probe_address_checks_failed_total") >= 5, "port 80 has failed")
+        assert static.status("gtm-1")["addresses"]["failing"] == []
 
 
 def test_a_tcp_probe_needs_a_port_and_has_no_request(static):
@@ -242,19 +252,10 @@ def test_broken_ipv6_removes_only_aaaa_and_then_a_black_holed_region_leaves(clus
     wait_for(cluster, cluster.v6.values(), "AAAA")
 
 
-def test_a_port_that_never_worked_is_only_reported_unless_a_probe_is_configured(cluster):
+def test_an_edge_whose_public_port_never_worked_stays_out(cluster):
     edge, address, port = cluster.edges["us-east-1"], cluster.v4["us-east-1"], free_port()
     edge.config["listeners"][0]["probe"] = False
     edge.config["listeners"][1]["public_port"] = port
     reload(edge)
-    entry = until(lambda: cluster.failing().get(f"{address}:{port}"), "the GTM warns", 90, pause_s=0.2)
-    assert entry["in_dns"] and "never been seen working" in entry["message"]
-    assert cluster.gtms["gtm-1"].says("steer.address_unverified")
-    until(lambda: "never been seen working" in cluster.ctl("gtm-1", "status"), "status warns", 90, pause_s=0.5)
-    assert address in records(cluster, "gtm-1", EVERYWHERE)
-
-    with black_hole(cluster.ports.http, address):
-        for gtm in cluster.gtms.values():
-            steered(gtm)[0]["probe"] = {"scheme": "http", "port": cluster.ports.http}
-        reload(*cluster.gtms.values())
-        wait_for(cluster, set(cluster.v4.values()) - {address})
+    wait_for(cluster, set(cluster.v4.values()) - {address})
+    assert cluster.failing()[f"{address}:{port}"]["reason"] == "connection refused"

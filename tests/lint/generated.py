@@ -32,7 +32,6 @@ FIXED_TIMEOUTS = [
     ("edge/rescue/target_selection.c", "CONNECT_MS", "Connecting to another region's edge for rescue"),
     ("edge/rescue/target_selection.h", "RESCUE_IDLE_MS", "An idle rescue connection"),
     ("core/log/syslog.h", "SYSLOG_TIMEOUT_MS", "A syslog server or log pipe that accepts no data"),
-    ("cluster/records/address_probe_record.h", "REACH_TIMEOUT_MS", "The default TCP probe of another region"),
     ("gtm/xfr/xfr_in.c", "TIMEOUT_MS", "A primary that sends nothing during a zone transfer"),
     ("gtm/keys/ds_check.c", "DS_TIMEOUT_MS", "One query for the parent zone's DS record"),
     ("core/admin/admin.c", "IDLE_S", "An idle connection to the admin API"),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two regions, and a GTM in one of them, so that the other is probed over a single link."""
+"""Clients outvote probes that a lossy link or a firewall stops."""
 import contextlib
+import http.client
 import json
 import socket
 import subprocess
@@ -46,17 +47,47 @@ def users(cluster):
         thread.join()
 
 
-def test_served_clients_outvote_one_probing_region(empty_cluster):
+def start(cluster, gtm_region: str) -> None:
     assert not [name for _, name in socket.if_nameindex() if name.startswith(("e", "w"))], "use run_isolated"
-    cluster = empty_cluster
     for region in "eu-west", FAR:
         cluster.add_region(region, 1)
-    cluster.add_gtm("gtm-1", region="eu-west")
+    cluster.add_gtm("gtm-1", region=gtm_region)
     for edge in cluster.edges.values():
         edge.config["pools"][0]["health_check"].update(interval="2s", timeout="30s")
     for program in cluster.programs:
         program.write_config()
     cluster.start().settle()
+
+
+def test_served_clients_outvote_a_firewall_that_blocks_only_probes(empty_cluster):
+    cluster = empty_cluster
+    start(cluster, "control")
+    with users(cluster), dropping(cluster, 100, spared=CLIENT):
+        until(lambda: "clients still reach it" in cluster.ctl("gtm-1", "status", "--all"), "status warns", 60, 0.5)
+        goal = cluster.metric("gtm-1", "meridian_probe_address_checks_failed_total") + 30  # longer than any wait
+        until(lambda: cluster.metric("gtm-1", "meridian_probe_address_checks_failed_total") >= goal, "probes fail", 120, 0.5)
+        assert not cluster.gtms["gtm-1"].says("steer.address_down")
+        assert cluster.region_for(CLIENTS[FAR]) == FAR
+
+
+def test_old_connections_outvote_nothing(empty_cluster):
+    cluster = empty_cluster
+    start(cluster, "control")
+    with contextlib.closing(http.client.HTTPConnection(cluster.http(EDGE), timeout=30, source_address=(CLIENT, 0))) as client:
+        def region_after_a_request() -> str:
+            client.request("GET", "/", headers={"Host": WWW})
+            client.getresponse().read()
+            return cluster.region_for(CLIENTS[FAR])
+
+        assert region_after_a_request() == FAR
+        with dropping(cluster, 100, spared=CLIENT):
+            until(lambda: region_after_a_request() == "eu-west", "the address leaves DNS", 120, 0.1)
+
+
+def test_served_clients_outvote_one_probing_region(empty_cluster):
+    """With the GTM in one of two regions, the other is probed over a single link."""
+    cluster = empty_cluster
+    start(cluster, "eu-west")
 
     def metric(name: str) -> float:
         return cluster.metric("gtm-1", name)

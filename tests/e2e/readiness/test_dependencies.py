@@ -93,15 +93,14 @@ def test_one_of_the_standbys_pools_has_no_working_origin(cluster):
     finds(cluster, US, set())
 
 
-@pytest.mark.parametrize("hosts, kinds", [([WWW], {"probe", "service_certificate"}), ([WWW, OTHER], {"probe"})],
-                         ids=["only_host", "one_of_two"])
-def test_the_standby_never_had_a_certificate_for_the_name(cluster, hosts, kinds):
+@pytest.mark.parametrize("hosts", [[WWW], [WWW, OTHER]], ids=["only_host", "one_of_two"])
+def test_the_standby_never_had_a_certificate_for_the_name(cluster, hosts):
     for edge in cluster.edges.values():
         edge.config["services"][0]["hosts"] = hosts
     cluster.edges[f"{US}-1"].config["listeners"][1]["tls"]["certificates"] = [cluster.authority.issue(OTHER)]
     start(cluster)
-    finds(cluster, EU, kinds)
-    until(lambda: "install the certificate" in cluster.ctl("gtm-1", "status"), "status warns")
+    finds(cluster, EU, {"last_region"}, {"probe"})  # the standby is out of DNS
+    until(lambda: "certificate has the wrong name" in cluster.ctl("gtm-1", "status"), "status warns")
     finds(cluster, US, set())
 
 

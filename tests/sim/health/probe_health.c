@@ -137,6 +137,7 @@ static void assign_probes(struct world *w, struct member *member)
 
 		monitor->is_assigned = true;
 		monitor->history.layer = target->layer;
+		monitor->history.fall = target->check ? REACH_FALL : 0;
 		monitor->history.peers = &state->peers[kind_of(target)];
 		monitor->history.result.key = target->key;
 		if (!monitor->due_at.ns)

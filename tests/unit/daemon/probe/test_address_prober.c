@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "cluster/model/thresholds.h"
 #include "cluster/records/address_probe_record.h"
 #include "core/base/obj.h"
 #include "core/metrics/metrics.h"

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "cluster/model/error_report.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "core/base/rng.h"
 #include "daemon/probe/vantage_points.h"
@@ -441,16 +442,15 @@ static void loss_at_a_gtm_does_not_hide_that_of_a_region(void **state)
 	}
 }
 
-static void a_layer_that_never_worked_in_a_region_removes_nothing(void **state)
+static void a_layer_that_never_worked_removes_its_address(void **state)
 {
 	(void)state;
 	begin_world(0, 0);
 	inject(A, mtu_hole);
 	inject(B | ONE_OF_C, (struct fault){ .certificate = REACH_CERT_WRONG_NAME });
 	run(120);
-	assert_int_equal(world.ever_out, ONE_OF_C);
-	/* B is listed, because a failover needs the certificate that other regions have. */
-	assert_int_equal(listed(UNREACHABLE_NEVER_WORKED), A | B);
+	assert_int_equal(world.out, A | B | ONE_OF_C);
+	assert_int_equal(world.ever_out, world.out);
 }
 
 static void edges_without_client_probes_prove_no_fault_local(void **state)
@@ -573,7 +573,7 @@ int main(void)
 		cmocka_unit_test(a_far_target_is_not_slow_and_a_much_longer_route_is_learnt),
 		cmocka_unit_test(two_regions_of_three_are_removed_unless_the_fault_is_brief),
 		cmocka_unit_test(loss_at_a_gtm_does_not_hide_that_of_a_region),
-		cmocka_unit_test(a_layer_that_never_worked_in_a_region_removes_nothing),
+		cmocka_unit_test(a_layer_that_never_worked_removes_its_address),
 		cmocka_unit_test(edges_without_client_probes_prove_no_fault_local),
 		cmocka_unit_test(the_only_upgraded_vantage_point_removes_nothing),
 		cmocka_unit_test(late_client_probes_do_not_repeat_an_outage),

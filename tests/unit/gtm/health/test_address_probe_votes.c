@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "daemon/probe/vantage_points.h"
 #include "gtm/conf/probe_plan.h"
@@ -31,8 +32,9 @@ struct stage {
 	uint8_t dead, draining, released, without_ipv6; /* members, as bits */
 	uint8_t ipv4_only;                              /* edges without an IPv6 address */
 	bool is_deaf;
-	uint8_t mute; /* members without results */
-	uint8_t idle; /* edges without requests */
+	uint8_t mute;              /* members without results */
+	uint8_t admits_clients;    /* edges that have requests although IPv4 probes are blocked */
+	uint8_t keeps_connections; /* of those, the ones without new connections */
 	bool has_client_probes;
 	uint8_t tls_stalls; /* edges */
 	uint8_t gives_500;  /* edges */
@@ -102,7 +104,9 @@ static struct view *make_view(const struct stage *stage)
 			member->ports.offer =
 				(struct probe_offer){ .ports = { OFFER_TLS, OFFER_CLEARTEXT } };
 		member->capacity_rps = 1000;
-		member->load_rps = stage->idle >> i & 1 ? 0 : 100;
+		member->load_rps =
+			stage->blocked[i][V4] == ALL && !(stage->admits_clients >> i & 1) ? 0 : 100;
+		member->traffic.counts[TRAFFIC_NO_ARRIVALS] = stage->keeps_connections >> i & 1;
 		member->services = view_services(view, 1);
 		member->services[member->n_services++] =
 			(struct view_service){ "web", HEALTH_UP, .share_pct = 100 };
@@ -288,6 +292,7 @@ static void an_unreachable_edge_is_neither_answered_nor_capacity(void **state)
 
 	pass(stage, 1);
 	assert_int_equal(stage->table->rows[0].statuses[0].full_pct, 10);
+	stage->admits_clients = stage->keeps_connections = 0x01;
 	block_both(stage, 0x01, ALL);
 	pass(stage, 1);
 	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
@@ -388,15 +393,16 @@ static void clients_outvote_a_single_probing_region(void **state)
 	struct stage *stage = *state;
 
 	stage->released = ALL_EDGES; /* only the GTMs probe */
+	stage->admits_clients = stage->keeps_connections = A;
 	pass(stage, 1);
 	block_both(stage, A, ALL);
 	pass(stage, 60);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 	assert_true(n_listed(stage, UNREACHABLE_OUTVOTED) > 0);
-	stage->idle = A;
+	stage->admits_clients = 0;
 	pass(stage, DECISION_S);
 	assert_int_equal(answered(stage, V4), B | C);
-	stage->idle = 0;
+	stage->admits_clients = A;
 	pass(stage, 60);
 	assert_int_equal(answered(stage, V4), B | C);
 }
@@ -407,6 +413,7 @@ static void clients_of_another_family_outvote_nothing(void **state)
 
 	stage->released = ALL_EDGES;
 	stage->ipv4_only = 0x02;
+	stage->admits_clients = 0x01;
 	pass(stage, 1);
 	block(stage, A, V4, ALL);
 	pass(stage, DECISION_S);
@@ -438,6 +445,19 @@ static void client_probes_count_behind_a_firewall_that_admits_only_gtms(void **s
 	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
 }
 
+static void a_single_vote_must_last(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->released = ALL_EDGES | 0x80;
+	pass(stage, 1);
+	block_both(stage, 0x01, ALL);
+	pass(stage, 3);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	pass(stage, 3);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
 static void a_failure_without_new_results_expires(void **state)
 {
 	struct stage *stage = *state;
@@ -454,20 +474,74 @@ static void a_failure_without_new_results_expires(void **state)
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 }
 
-static void a_firewall_that_always_blocked_the_probes_costs_no_region(void **state)
+static void an_address_that_never_worked_stays_out(void **state)
 {
 	struct stage *stage = *state;
 
-	block_both(stage, A, ALL);
-	block_both(stage, B, ALL_EDGES); /* only the GTMs are let in */
-	stage->released = ALL_EDGES;     /* and they are upgraded first */
+	block_both(stage, 0x01, ALL);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
+static void a_firewall_that_blocks_all_probes_costs_no_region(void **state)
+{
+	struct stage *stage = *state;
+
+	block_both(stage, ALL_EDGES, ALL);
+	pass(stage, 60);
+	assert_int_equal(n_listed(stage, UNREACHABLE_REMOVED), 0);
+	assert_true(n_listed(stage, UNREACHABLE_EVERYWHERE) > 0);
+}
+
+static void clients_outvote_probes_that_a_firewall_blocks(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->admits_clients = 0x01 | B;
+	block_both(stage, 0x01 | B, ALL);
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	assert_int_equal(answered(stage, V6), ALL_EDGES);
+	stage->keeps_connections = 0x01;
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
+static void a_firewall_may_show_at_one_port_first(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->admits_clients = 0x01;
+	pass(stage, 1);
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 2);
+	block(stage, 0x01, V6, ALL);
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
+static void clients_outvote_no_bad_response(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	stage->gives_500 = A;
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void a_port_that_no_address_has_served_is_not_reported(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->blocked_at_80 = ALL;
 	pass(stage, 10);
-	stage->released = 0;
-	pass(stage, 10);
-	assert_int_equal(n_listed(stage, UNREACHABLE_NEVER_WORKED), 4);
-	stage->released = 0x80;
-	stage->dead = 0x80;
-	pass(stage, 10);
+	assert_null(address_removal_summary(stage->reachability)->unreachable);
+	block_both(stage, 0x01, ALL);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	block_both(stage, 0x01, 0);
+	pass(stage, 1);
 	assert_int_equal(answered(stage, V4), ALL_EDGES);
 }
 
@@ -482,20 +556,28 @@ static void released_edges_are_probed_at_the_standard_ports(void **state)
 	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x04);
 }
 
-static void what_has_worked_survives_new_vantage_points_and_a_restart(void **state)
+/* 0.4.0 also saved the targets that had passed, with the bit 0x80. */
+static void a_saved_failure_outlasts_a_restart(void **state)
 {
 	struct stage *stage = *state;
 	CLEANUP(buf_fini) struct buf file;
+	struct addr passed = address_of(1, V4);
 
 	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
+	addr_set_port(&passed, 443);
+	for (int shift = 56; shift >= 0; shift -= 8)
+		buf_add_byte(&file, (uint8_t)(reach_key(&passed, NULL) >> shift));
+	buf_add_byte(&file, 0x80);
+	block_both(stage, 0x01, ALL);
 	pass(stage, 1);
 	address_removal_save(stage->reachability, &file);
+	file.at[file.len - 1] |= 0x80;
 	address_removal_free(stage->reachability);
 	assert_int_equal(address_removal_new(&stage->reachability), 0);
 	address_removal_load(stage->reachability, buf_span(&file), stage->now);
-	memset(stage->has_worked, 0, sizeof(stage->has_worked));
-	block(stage, 0x01, V4, ALL);
-	pass(stage, DECISION_S);
+	stage->mute = ALL;
+	pass(stage, 1);
+	assert_int_equal(n_listed(stage, UNREACHABLE_REMOVED), 4);
 	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
 }
 
@@ -698,10 +780,17 @@ int main(void)
 		STAGED(clients_of_another_family_outvote_nothing),
 		STAGED(clients_of_another_port_outvote_nothing),
 		STAGED(client_probes_count_behind_a_firewall_that_admits_only_gtms),
+		STAGED(a_single_vote_must_last),
 		STAGED(a_failure_without_new_results_expires),
-		STAGED(a_firewall_that_always_blocked_the_probes_costs_no_region),
+		STAGED(an_address_that_never_worked_stays_out),
+		STAGED(a_firewall_that_blocks_all_probes_costs_no_region),
+		STAGED(clients_outvote_probes_that_a_firewall_blocks),
+		WITH_HTTP(clients_outvote_probes_that_a_firewall_blocks),
+		STAGED(a_firewall_may_show_at_one_port_first),
+		WITH_HTTP(clients_outvote_no_bad_response),
+		STAGED(a_port_that_no_address_has_served_is_not_reported),
 		STAGED(released_edges_are_probed_at_the_standard_ports),
-		STAGED(what_has_worked_survives_new_vantage_points_and_a_restart),
+		STAGED(a_saved_failure_outlasts_a_restart),
 		STAGED(a_port_that_is_closed_everywhere_is_ignored),
 		STAGED(a_flapping_address_returns_later_each_time),
 		STAGED(addresses_that_failed_together_return_together),
