@@ -18,7 +18,7 @@ def test_released_vantage_points_apply_the_current_default_statuses(tmp_path):
         cluster.start().settle()
 
         def n_voters() -> int:
-            return {site["name"]: site["eyes"] for site in cluster.status("gtm-1")["steering"][0]["regions"]}[HOME]
+            return {site["region"]: site["eyes"] for site in cluster.status("gtm-1")["steering"][0]["regions"]}[HOME]
 
         until(lambda: n_voters() == 3, "the edges vote too")
         cluster.origins[f"{HOME}-origin-1"].answers["/probe"] = plain("", "404 Not Found")
