@@ -14,6 +14,7 @@ struct latency_channel {
 	struct rtt_subscriber subscriber; /* fn NULL: there is none */
 	struct rtt_feed *feed;            /* NULL with neither a table nor a subscriber */
 	struct loop_timer timer;
+	struct loop_timer silence_timer; /* while the table has steady networks */
 };
 
 static void on_rtt_feed_timer(void *arg)
@@ -36,15 +37,32 @@ static void collect_rtt_changes(struct agent *agent, struct rtt_table *rtts)
 		   (int64_t)rtt_table_n_nets(rtts));
 }
 
+static void on_rtt_silence_timer(void *arg)
+{
+	struct agent *agent = agent_enter(arg);
+	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
+
+	if (rtt_table_find_stopped(channel->rtts, loop_now(agent->loop)))
+		loop_timer_set(&channel->silence_timer,
+			       mono_add_ms(loop_now(agent->loop), MS_PER_S));
+}
+
 static void on_rtt_samples(struct agent *agent, const void *args, struct span bytes)
 {
-	struct rtt_table *rtts = CHANNEL_STATE(agent_enter(agent), latency_channel)->rtts;
+	struct latency_channel *channel = CHANNEL_STATE(agent_enter(agent), latency_channel);
+	mono_t now = loop_now(agent->loop);
 	const struct rtt_sample *samples = (const void *)bytes.at;
 
 	(void)args;
-	for (size_t i = 0; i < bytes.len / sizeof(*samples); i++)
-		rtt_table_add(rtts, samples[i].net, samples[i].rtt_us, loop_now(agent->loop));
-	collect_rtt_changes(agent, rtts);
+	for (size_t i = 0; i < bytes.len / sizeof(*samples); i++) {
+		if (samples[i].rtt_us)
+			rtt_table_add(channel->rtts, samples[i].net, samples[i].rtt_us, now);
+		if (samples[i].loss != LOSS_IDLE)
+			rtt_table_add_arrival(channel->rtts, samples[i].net, samples[i].loss, now);
+	}
+	collect_rtt_changes(agent, channel->rtts);
+	loop_timer_set(&channel->silence_timer,
+		       mono_min(channel->silence_timer.at, mono_add_ms(now, MS_PER_S)));
 }
 
 int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *samples, size_t n)
@@ -117,7 +135,8 @@ static void on_rtt_feed_send(void *arg, const struct member_id *to,
 
 	if (!member || !member_is_live(member->state))
 		return;
-	metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_BYTES_OUT, message->rows.len);
+	metric_add(agent->metrics.block, CLUSTER_METRIC_LATENCY_BYTES_OUT,
+		   message->rows.len + message->paths.len);
 	agent_send(agent, to, &member->alive.addr, SWIM_TCP,
 		   rtt_feed_encode(message, agent->send_buf, SWIM_MAX_STREAM_BYTES));
 }
@@ -162,6 +181,7 @@ static int latency_channel_start(struct agent *agent, const struct cluster_start
 	if (agent->role != ROLE_EDGE && !channel->subscriber.fn)
 		return 0;
 	loop_timer_init(&channel->timer, agent->loop, on_rtt_feed_timer, agent);
+	loop_timer_init(&channel->silence_timer, agent->loop, on_rtt_silence_timer, agent);
 	int r = crypto_random(&seed, sizeof(seed));
 	if (r == 0)
 		r = crypto_random(&conf.epoch, sizeof(conf.epoch));
@@ -176,6 +196,7 @@ static void latency_channel_stop(struct agent *agent)
 	struct latency_channel *channel = CHANNEL_STATE(agent, latency_channel);
 
 	loop_timer_stop(&channel->timer);
+	loop_timer_stop(&channel->silence_timer);
 	rtt_feed_free(TAKE(channel->feed));
 	rtt_table_free(TAKE(channel->rtts));
 }

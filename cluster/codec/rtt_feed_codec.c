@@ -14,6 +14,8 @@ size_t rtt_feed_encode(const struct rtt_feed_message *message, uint8_t *at, size
 	feed.slot = message->cursor.slot;
 	feed.has_rows = message->rows.len > 0;
 	feed.rows = pb_borrow(message->rows);
+	feed.has_paths = message->paths.len > 0;
+	feed.paths = pb_borrow(message->paths);
 	to.kind = message->kind;
 	to.has_seq = true;
 	to.seq = message->seq;
@@ -40,6 +42,7 @@ int rtt_feed_decode(struct pb_decoder *decoder, struct span bytes,
 		.epoch = feed->life,
 		.cursor = { feed->known, feed->reading, feed->slot },
 		.rows = pb_span(&feed->rows),
+		.paths = pb_span(&feed->paths),
 	};
 	return CODEC_OK;
 }

@@ -6,6 +6,8 @@
  *
  *     run: family (0, 1) x 3 + width | rows, 2 bytes | row ...
  *     row: distance* | median's step | spread's steps, 4 bits; log2 of samples, 4 bits | age in s*
+ *
+ * Paths are a separate string, with one varint for each row: age in s x 4 + enum path_state.
  */
 #include "cluster/latency/rtt_digest_codec.h"
 
@@ -163,4 +165,29 @@ bool digest_unpack(struct span bytes, struct digest_row *ret_rows, size_t *ret_n
 	}
 	*ret_n = n;
 	return true;
+}
+
+int digest_pack_paths(const struct digest_row *rows, size_t n, struct buf *out)
+{
+	while (n > 0 && rows[n - 1].path == PATH_UNKNOWN)
+		n--;
+	for (size_t i = 0; i < n; i++)
+		digest_put_varint(out, MIN(rows[i].path_age_s, (uint32_t)DIGEST_MAX_AGE_S) << 2 |
+					       rows[i].path);
+	return out->failed ? err_new(-ENOMEM) : 0;
+}
+
+bool digest_unpack_paths(struct span bytes, struct digest_row *rows, size_t n)
+{
+	struct cursor in = cursor_over(bytes);
+
+	for (size_t i = 0; i < n && in.rest.len > 0; i++) {
+		uint64_t number = digest_read_varint(&in);
+
+		if (number >> 2 > DIGEST_MAX_AGE_S)
+			return false;
+		rows[i].path = (enum path_state)(number & 3);
+		rows[i].path_age_s = (uint32_t)(number >> 2);
+	}
+	return !in.failed && in.rest.len == 0;
 }

@@ -7,6 +7,7 @@
 
 #include "core/base/addr.h"
 #include "core/base/buf.h"
+#include "core/base/clock.h"
 
 /* A client network in one word: the first 48 address bits at the top (at most 24 for IPv4), a byte
  * that is 1 for IPv6, and the prefix length. Clients are measured by /24 and /48. Networks with too
@@ -52,11 +53,23 @@ static inline struct prefix net_prefix(net_key net)
 	return prefix;
 }
 
-/* The RTT of one connection. */
+static inline int32_t rtt_clock_s(mono_t now)
+{
+	return (int32_t)(now.ns / (NS_PER_MS * MS_PER_S));
+}
+
+/* LOSS_IDLE: the sample does not show that the client can still reach the edge. */
+enum loss_sample { LOSS_IDLE, LOSS_UNMEASURED, LOSS_NONE, LOSS_SEEN };
+
+/* One connection has opened, or is in use. */
 struct rtt_sample {
-	net_key net; /* a /24 or /48 */
-	uint32_t rtt_us;
+	net_key net;     /* a /24 or /48 */
+	uint32_t rtt_us; /* 0: not measured */
+	enum loss_sample loss;
 };
+
+/* How a network reaches an edge; on the wire. Only a steady network can have stopped. */
+enum path_state { PATH_UNKNOWN, PATH_ARRIVING, PATH_LOSSY, PATH_STOPPED };
 
 /* The highest sample count in a row, and the number of recent samples behind its median. */
 enum { DIGEST_MAX_SAMPLES = 128, DIGEST_MEDIAN_OF = 23 };
@@ -67,6 +80,8 @@ struct digest_row {
 	uint32_t spread_us; /* half of the samples are within this distance of the median */
 	uint32_t n_samples; /* rounded down to a power of two; old samples count less */
 	uint32_t age_s;     /* of the last sample */
+	enum path_state path;
+	uint32_t path_age_s; /* of the last arrival */
 };
 
 /* An RTT is stored as a logarithmic step, eight per doubling, from 256 us to 15 s. A spread is
@@ -80,6 +95,7 @@ uint32_t digest_spread_us(unsigned step, unsigned spread_steps);
 enum {
 	DIGEST_MAX_ROWS = 1024,
 	DIGEST_MAX_BYTES = 18 + 13 * DIGEST_MAX_ROWS, /* an IPv4 row takes about 5 */
+	DIGEST_MAX_PATH_BYTES = 4 * DIGEST_MAX_ROWS,
 	DIGEST_MAX_AGE_S = 365 * 86400,
 };
 
@@ -90,3 +106,7 @@ int digest_pack(struct digest_row *rows, size_t n, struct buf *out);
  * has one of the six lengths and no host bits. Returns false if malformed; the rows are then
  * invalid. */
 bool digest_unpack(struct span bytes, struct digest_row *ret_rows, size_t *ret_n);
+
+/* The same for the paths of rows that have been packed or unpacked. Empty: all are unknown. */
+int digest_pack_paths(const struct digest_row *rows, size_t n, struct buf *out);
+bool digest_unpack_paths(struct span bytes, struct digest_row *rows, size_t n);

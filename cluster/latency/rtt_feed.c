@@ -48,7 +48,7 @@ struct rtt_feed {
 	struct rtt_reader readers[RTT_FEED_MAX_READERS]; /* those that wait for a reply */
 	size_t n_readers;
 	mono_t run_from, reply_from;
-	struct buf packed;
+	struct buf packed, paths;
 	struct digest_row rows[DIGEST_MAX_ROWS];
 };
 
@@ -61,6 +61,7 @@ int rtt_feed_new(const struct rtt_feed_conf *conf, struct rtt_feed **ret_feed)
 	feed->conf = *conf;
 	feed->seq = (uint32_t)conf->epoch; /* so replies to the previous process do not match */
 	buf_init(&feed->packed, DIGEST_MAX_BYTES);
+	buf_init(&feed->paths, DIGEST_MAX_PATH_BYTES);
 	*ret_feed = feed;
 	return 0;
 }
@@ -72,6 +73,7 @@ void rtt_feed_free(struct rtt_feed *feed)
 	view_unref(feed->view);
 	free(feed->sources);
 	buf_fini(&feed->packed);
+	buf_fini(&feed->paths);
 	OBJ_FREE(feed);
 }
 
@@ -81,8 +83,9 @@ static mono_t rtt_budget_free_at(const struct rtt_feed *feed, const struct rtt_f
 {
 	mono_t at = now;
 
-	(void)gcra_send_delay(feed->conf.bytes_per_s, RTT_FEED_OVERHEAD_BYTES + reply->rows.len,
-			      now, &at.ns);
+	(void)gcra_send_delay(feed->conf.bytes_per_s,
+			      RTT_FEED_OVERHEAD_BYTES + reply->rows.len + reply->paths.len, now,
+			      &at.ns);
 	return at;
 }
 
@@ -205,7 +208,8 @@ static bool on_rtt_reply(struct rtt_feed *feed, const struct member_id *from,
 
 	if (!source || source->seq == 0 || source->seq != reply->seq)
 		return true; /* a duplicate reply, or no longer a source */
-	if (!digest_unpack(reply->rows, feed->rows, &n))
+	if (!digest_unpack(reply->rows, feed->rows, &n) ||
+	    !digest_unpack_paths(reply->paths, feed->rows, n))
 		return false;
 	source->seq = 0;
 	source->epoch = reply->epoch;
@@ -285,13 +289,16 @@ static bool send_rtt_reply(struct rtt_feed *feed, struct rtt_reader *reader, mon
 	if (n == 0)
 		return false;
 	buf_reset(&feed->packed);
-	if (digest_pack(feed->rows, n, &feed->packed) < 0)
+	buf_reset(&feed->paths);
+	if (digest_pack(feed->rows, n, &feed->packed) < 0 ||
+	    digest_pack_paths(feed->rows, n, &feed->paths) < 0)
 		return true; /* treated as a lost reply */
 	const struct rtt_feed_message reply = { .kind = RTT_FEED_ROWS,
 						.seq = reader->seq,
 						.epoch = feed->conf.epoch,
 						.cursor = reader->cursor,
-						.rows = buf_span(&feed->packed) };
+						.rows = buf_span(&feed->packed),
+						.paths = buf_span(&feed->paths) };
 
 	feed->reply_from = rtt_budget_free_at(feed, &reply, now);
 	feed->conf.send(feed->conf.arg, &reader->id, &reply);

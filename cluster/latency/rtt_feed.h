@@ -26,7 +26,8 @@ struct rtt_feed_message {
 	uint32_t seq;   /* matches a reply to its request */
 	uint64_t epoch; /* identifies the table that the cursor refers to */
 	struct rtt_cursor cursor;
-	struct span rows; /* from digest_pack() */
+	struct span rows;  /* from digest_pack() */
+	struct span paths; /* from digest_pack_paths() */
 };
 
 struct rtt_feed_conf {

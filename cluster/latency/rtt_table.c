@@ -6,6 +6,7 @@
  */
 #include "cluster/latency/rtt_table.h"
 
+#include "cluster/latency/arrivals.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -29,6 +30,7 @@ enum {
 
 struct rtt_entry {
 	int32_t created_s, last_s;
+	struct arrivals arrivals;
 	uint32_t next_touched; /* belongs to the slot, as does is_touched */
 	bool is_touched;
 	uint8_t weight; /* at last_s */
@@ -62,6 +64,7 @@ int rtt_table_new(size_t max_bytes, uint64_t seed, struct rtt_table **ret_table)
 		return err_new(-ENOMEM);
 	uint32_t n_buckets = (uint32_t)((max_bytes - sizeof(*table)) / slot_bytes / BUCKET_SLOTS);
 
+	MUST(n_buckets >= 32); /* each width has one */
 	table->seed = seed;
 	table->first_bucket[NET_WIDE] = n_buckets - n_buckets / 32 * 3;
 	table->first_bucket[NET_WIDEST] = n_buckets - n_buckets / 32;
@@ -95,11 +98,6 @@ size_t rtt_table_n_nets(const struct rtt_table *table)
 }
 
 /* ---- one network ---- */
-
-static int32_t rtt_clock_s(mono_t now)
-{
-	return (int32_t)(now.ns / (NS_PER_MS * MS_PER_S));
-}
 
 /* Counts the periods since the last sample. They start at creation, so they do not all end at once.
  */
@@ -200,6 +198,10 @@ static struct digest_row rtt_row_of(const struct rtt_table *table, uint32_t slot
 		.spread_us = digest_spread_us(entry->reported_step, entry->reported_spread),
 		.n_samples = entry->reported_samples,
 		.age_s = (uint32_t)MAX(now_s - entry->last_s, 0),
+		.path = entry->arrivals.state,
+		.path_age_s = entry->arrivals.state
+				      ? (uint32_t)MAX(now_s - entry->arrivals.last_s, 0)
+				      : 0,
 	};
 }
 
@@ -316,6 +318,19 @@ static bool rtt_table_insert(struct rtt_table *table, struct digest_row *row, in
 	return has_slot;
 }
 
+static void rtt_slot_publish(struct rtt_table *table, uint32_t slot)
+{
+	table->versions[slot] = table->version + 1;
+	table->has_changes = true;
+}
+
+static uint32_t rtt_slot_find(const struct rtt_table *table, net_key net, int32_t now_s)
+{
+	uint32_t slot = rtt_slot_for(table, net, now_s);
+
+	return slot != NO_SLOT && table->nets[slot] == net ? slot : NO_SLOT;
+}
+
 void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono_t now)
 {
 	struct digest_row rest = *row;
@@ -326,6 +341,11 @@ void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono
 		rest.net = net_widen(rest.net, net_width_of(rest.net) + 1);
 		rest.n_samples = 1; /* it counts once among its neighbours */
 	}
+	uint32_t slot = row->path ? rtt_slot_find(table, row->net, rtt_clock_s(now)) : NO_SLOT;
+
+	if (slot != NO_SLOT &&
+	    arrivals_merge(&table->entries[slot].arrivals, row, rtt_clock_s(now)))
+		rtt_slot_publish(table, slot);
 }
 
 void rtt_table_add(struct rtt_table *table, net_key net, uint32_t rtt_us, mono_t now)
@@ -333,6 +353,32 @@ void rtt_table_add(struct rtt_table *table, net_key net, uint32_t rtt_us, mono_t
 	const struct digest_row row = { .net = net, .rtt_us = rtt_us, .n_samples = 1 };
 
 	rtt_table_merge(table, &row, now);
+}
+
+void rtt_table_add_arrival(struct rtt_table *table, net_key net, enum loss_sample loss, mono_t now)
+{
+	uint32_t slot = rtt_slot_find(table, net, rtt_clock_s(now));
+
+	if (slot != NO_SLOT && arrivals_add(&table->entries[slot].arrivals, loss, rtt_clock_s(now)))
+		rtt_slot_publish(table, slot);
+}
+
+bool rtt_table_find_stopped(struct rtt_table *table, mono_t now)
+{
+	bool has_steady = false;
+
+	for (uint32_t slot = 0; slot < table->n_slots; slot++) {
+		struct arrivals *arrivals = &table->entries[slot].arrivals;
+		int32_t overdue_at_s =
+			table->nets[slot] ? arrivals_overdue_at_s(arrivals) : INT32_MAX;
+
+		has_steady |= overdue_at_s != INT32_MAX;
+		if (rtt_clock_s(now) < overdue_at_s)
+			continue;
+		arrivals->state = PATH_STOPPED;
+		rtt_slot_publish(table, slot);
+	}
+	return has_steady;
 }
 
 /* ---- reporting ---- */
@@ -349,8 +395,7 @@ bool rtt_table_next_change(struct rtt_table *table, mono_t now, struct digest_ro
 			continue;
 		rtt_entry_report(entry);
 		*ret_row = rtt_row_of(table, slot, rtt_clock_s(now));
-		table->versions[slot] = table->version + 1;
-		table->has_changes = true;
+		rtt_slot_publish(table, slot);
 		return true;
 	}
 	return false;

@@ -11,9 +11,9 @@
 struct rtt_table;
 
 enum {
-	RTT_TABLE_MIN_BYTES = 16 * 1024,
+	RTT_TABLE_MIN_BYTES = 20 * 1024,
 	RTT_TABLE_EDGE_BYTES =
-		7700 * 1000, /* holds 100,000 narrow networks, and 10,000 wider ones */
+		9350 * 1000, /* holds 100,000 narrow networks, and 10,000 wider ones */
 };
 
 /* The table never exceeds `max_bytes`, which is at least RTT_TABLE_MIN_BYTES. `seed` keys its hash,
@@ -23,6 +23,11 @@ void rtt_table_free(struct rtt_table *table); /* NULL is fine */
 
 /* Adds one connection from a /24 or /48. */
 void rtt_table_add(struct rtt_table *table, net_key net, uint32_t rtt_us, mono_t now);
+
+/* Notes that a client of a network in the table is being served. */
+void rtt_table_add_arrival(struct rtt_table *table, net_key net, enum loss_sample loss, mono_t now);
+/* Marks the steady networks that have stopped arriving. Returns false if no steady one is left. */
+bool rtt_table_find_stopped(struct rtt_table *table, mono_t now);
 
 /* Adds a row that another table has reported. */
 void rtt_table_merge(struct rtt_table *table, const struct digest_row *row, mono_t now);
@@ -40,6 +45,7 @@ struct rtt_cursor {
 };
 
 /* Copies at most `max` (not 0) rows that rtt_table_next_change() has returned since the cursor, as
- * they were then except for their age. Advances the cursor, and returns the number of rows. */
+ * they were then except for their age, and those whose path is news. Advances the cursor, and
+ * returns the number of rows. */
 size_t rtt_table_read(struct rtt_table *table, struct rtt_cursor *cursor, mono_t now, size_t max,
 		      struct digest_row *ret_rows);

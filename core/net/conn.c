@@ -409,6 +409,14 @@ static void conn_drop_stale_event(struct conn *conn)
 		conn->reason = "out of memory";
 }
 
+static void conn_note_activity(struct conn *conn)
+{
+	const struct conn_set_entry *entry = &conn->set_entry;
+
+	if (entry->round && entry->round != entry->set->round)
+		entry->set->on_activity(conn, entry->set->arg);
+}
+
 static void on_conn_socket_readable(void *arg)
 {
 	struct conn *conn = OBJ_CAST(struct conn, arg, CONN_KIND);
@@ -420,6 +428,7 @@ static void on_conn_socket_readable(void *arg)
 		conn_handshake(conn);
 		return;
 	case STATE_OPEN:
+		conn_note_activity(conn);
 		if (conn->want_read)
 			conn->events->on_readable(conn, conn->arg);
 		else
@@ -468,6 +477,7 @@ static void on_conn_socket_writable(void *arg)
 		return;
 	if (conn->state != STATE_OPEN)
 		return;
+	conn_note_activity(conn);
 	/* The next read or write reports a failure, so wake the side that is waiting. */
 	if (conn->want_write)
 		conn->events->on_writable(conn, conn->arg);

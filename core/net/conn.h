@@ -161,6 +161,7 @@ struct conn_rtt {
 	uint32_t smoothed_us, deviation_us;
 	uint32_t n_segments; /* data segments sent */
 	uint32_t idle_ms;    /* since the last of them */
+	uint32_t n_lost; /* retransmissions, except those that the peer reported as duplicates */
 };
 /* Errors: -ENODATA (no sample yet), those of getsockopt(2). */
 int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt);

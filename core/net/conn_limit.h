@@ -38,12 +38,18 @@ struct conn_set_entry {
 	/* State of the RTT sampler. */
 	uint32_t sample_at_s : 31; /* 0: never */
 	uint32_t is_pinged : 1;
+	uint32_t n_segments, n_lost : 24; /* at the last loss sample */
+	uint32_t round : 8; /* the set's, at the conn's last activity; 0: not watched */
 };
 
 struct conn_set {
 	struct conn **conns; /* in no order; owned */
 	uint32_t n, capacity;
 	struct rng rng;
+	/* Runs when a watched conn first hears from its peer in a round. */
+	void (*on_activity)(struct conn *conn, void *arg);
+	void *arg;
+	uint8_t round;
 };
 
 void conn_set_init(struct conn_set *set);

@@ -200,11 +200,14 @@ int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt)
 		return err_new(-errno);
 	if (info.tcpi_min_rtt == UINT32_MAX || info.tcpi_rtt == 0)
 		return err_new(-ENODATA);
-	*ret_rtt = (struct conn_rtt){ .min_us = info.tcpi_min_rtt,
-				      .smoothed_us = info.tcpi_rtt,
-				      .deviation_us = info.tcpi_rttvar,
-				      .n_segments = info.tcpi_data_segs_out,
-				      .idle_ms = info.tcpi_last_data_sent };
+	*ret_rtt =
+		(struct conn_rtt){ .min_us = info.tcpi_min_rtt,
+				   .smoothed_us = info.tcpi_rtt,
+				   .deviation_us = info.tcpi_rttvar,
+				   .n_segments = info.tcpi_data_segs_out,
+				   .idle_ms = info.tcpi_last_data_sent,
+				   .n_lost = info.tcpi_total_retrans -
+					     MIN(info.tcpi_dsack_dups, info.tcpi_total_retrans) };
 	return 0;
 }
 

@@ -144,13 +144,17 @@ static bool may_be_cleartext_probe(const struct listener *listener, const struct
 	       listener->conf.http != LISTENER_HTTP2;
 }
 
-static void listener_sample_rtt(struct listener *listener, struct conn *conn)
+static void listener_sample_rtt(struct listener *listener, struct conn *conn, bool is_proxied)
 {
 	const struct addr client = conn_remote_addr(conn);
 
-	if (listener->sampler && listener->conf.rtt_clients &&
+	if (!listener->sampler)
+		return;
+	if (!is_proxied && listener->conf.rtt_clients &&
 	    !client_is_trusted(listener->conf.rtt_clients, &client))
 		rtt_sampler_add(listener->sampler, conn, loop_now(listener->maker->loop));
+	else
+		rtt_sampler_watch(listener->sampler, conn, loop_now(listener->maker->loop));
 }
 
 static void on_first_client_request(void *arg, struct conn *conn)
@@ -158,7 +162,7 @@ static void on_first_client_request(void *arg, struct conn *conn)
 	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
 
 	if (may_be_cleartext_probe(listener, conn))
-		listener_sample_rtt(listener, conn);
+		listener_sample_rtt(listener, conn, false);
 }
 
 static void on_pending_open(struct conn *conn, void *arg)
@@ -173,8 +177,8 @@ static void on_pending_open(struct conn *conn, void *arg)
 	}
 	if (conn_has_tls(conn) && !listener->conf.member_tls)
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_HANDSHAKES, 1);
-	if (!pending->is_proxied && !may_be_cleartext_probe(listener, conn))
-		listener_sample_rtt(listener, conn);
+	if (!may_be_cleartext_probe(listener, conn))
+		listener_sample_rtt(listener, conn, pending->is_proxied);
 	if (listener_dispatch(listener, pending_conn_end(pending)) < 0) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
 		listener_count_closed(listener);

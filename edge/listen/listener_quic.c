@@ -52,6 +52,17 @@ static void on_quic_client_rtt(void *arg, const struct addr *client, const struc
 		rtt_sampler_offer(listener->sampler, client, rtt, loop_now(listener->maker->loop));
 }
 
+static void on_quic_client_activity(void *arg, const struct addr *client, bool is_lossy)
+{
+	struct listener *listener = quic_listener_of(arg);
+	enum loss_sample loss = is_lossy ? LOSS_SEEN : LOSS_NONE;
+
+	if (listener->sampler)
+		rtt_sampler_offer_loss(listener->sampler, client,
+				       listener->conf.rtt_clients ? loss : LOSS_UNMEASURED,
+				       loop_now(listener->maker->loop));
+}
+
 static void on_quic_conn_freed(void *arg)
 {
 	listener_report_if_empty(quic_listener_of(arg));
@@ -82,9 +93,9 @@ static void quic_listener_close(struct listener *listener)
 
 static int quic_listener_open(struct listener *listener, const struct listener_setup *setup)
 {
-	static const struct quic_owner owner = { quic_client_permits, quic_client_admit,
-						 quic_client_release, on_quic_client_rtt,
-						 on_quic_conn_freed };
+	static const struct quic_owner owner = { quic_client_permits,     quic_client_admit,
+						 quic_client_release,     on_quic_client_rtt,
+						 on_quic_client_activity, on_quic_conn_freed };
 	int r = h3_server_new(setup->maker, &listener->http3);
 	const struct quic_server_setup quic = { .name = setup->name,
 						.node = setup->ctx ? setup->ctx->node : NULL,

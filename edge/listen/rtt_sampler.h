@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rtt_sampler: reads the round-trip time of one worker's clients from the kernel, when a connection
- * opens and periodically afterwards. It adds no work to requests. See docs/internals/steering.md.
+ * opens and periodically afterwards. It also reports which networks are active, and their
+ * packet loss. See docs/internals/steering.md.
  * Only the worker's thread uses it.
  */
 #pragma once
@@ -35,6 +36,11 @@ void rtt_sampler_free(struct rtt_sampler *sampler); /* NULL is fine */
 
 /* Starts sampling a newly opened conn of the set. Its TCP peer must be the client, not a proxy. */
 void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now);
+/* Reports only the activity of such a conn, whose TCP peer may be a proxy. */
+void rtt_sampler_watch(struct rtt_sampler *sampler, struct conn *conn, mono_t now);
+/* Reports the activity of a QUIC connection. */
+void rtt_sampler_offer_loss(struct rtt_sampler *sampler, const struct addr *client,
+			    enum loss_sample loss, mono_t now);
 /* Records an RTT that QUIC has measured, within the same limit. */
 void rtt_sampler_offer(struct rtt_sampler *sampler, const struct addr *client,
 		       const struct conn_rtt *rtt, mono_t now);

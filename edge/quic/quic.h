@@ -71,6 +71,8 @@ struct quic_owner {
 	bool (*admit)(void *arg, const struct addr *client, _Atomic uint32_t **ret_count);
 	void (*release)(void *arg, _Atomic uint32_t *count); /* undoes admit() */
 	void (*on_rtt)(void *arg, const struct addr *client, const struct conn_rtt *rtt);
+	/* Runs every few seconds while packets arrive on an open connection. */
+	void (*on_activity)(void *arg, const struct addr *client, bool is_lossy);
 	void (*on_conn_freed)(void *arg);
 };
 

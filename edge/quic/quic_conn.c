@@ -3,6 +3,7 @@
  * quic_conn: a connection's life cycle, connection IDs, RTT and budgets. The budgets bound what a
  * client can make ngtcp2 do, because older versions of it have no flood limits.
  */
+#include "cluster/model/thresholds.h"
 #include "core/log/log.h"
 #include "edge/quic/quic_priv.h"
 #include "edge/quic/quic_workarounds.h"
@@ -99,6 +100,23 @@ void quic_conn_sample_rtt(struct quic_conn *conn)
 	setup->owner->on_rtt(setup->owner_arg, &conn->remote, &rtt);
 }
 
+/* ngtcp2 counts no lost packets, but each loss shrinks the congestion window. */
+static void quic_conn_report_activity(struct quic_conn *conn, mono_t now)
+{
+	const struct quic_server_setup *setup = &conn->server->setup;
+	int64_t late_ms = 2 * quic_conn_rtt_us(conn) / 1000 + PATH_LATE_MS;
+	ngtcp2_conn_info info;
+
+	ngtcp2_conn_get_conn_info(conn->library, &info);
+	bool is_lossy = conn->sampled_window ? info.cwnd < PATH_QUIC_WINDOW_BYTES &&
+						       info.cwnd != conn->sampled_window
+					     : mono_diff_ms(now, conn->info.opened_at) >= late_ms;
+
+	conn->sampled_window = (uint32_t)MIN(info.cwnd, UINT32_MAX);
+	conn->activity_at = mono_add_ms(now, PATH_SAMPLE_S * MS_PER_S);
+	setup->owner->on_activity(setup->owner_arg, &conn->remote, is_lossy);
+}
+
 int64_t quic_conn_rtt_us(struct quic_conn *conn)
 {
 	ngtcp2_conn_info info;
@@ -143,6 +161,8 @@ bool quic_conn_read(struct quic_conn *conn, const struct quic_datagram *datagram
 	else if (conn->memory.bytes >
 		 (conn->state == QUIC_HANDSHAKE ? MAX_HANDSHAKE_LIBRARY_BYTES : MAX_LIBRARY_BYTES))
 		quic_conn_abort(conn, NGTCP2_PROTOCOL_VIOLATION, REASON_CLIENT_ABUSE);
+	else if (conn->state == QUIC_OPEN && !mono_before(now, conn->activity_at))
+		quic_conn_report_activity(conn, now);
 	quic_conn_schedule(conn);
 	return r != NGTCP2_ERR_RETRY;
 }

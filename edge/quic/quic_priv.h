@@ -54,7 +54,8 @@ struct quic_conn {
 
 	struct loop_timer timer;
 	int64_t idle_packets_full_at_ns; /* a token bucket for packets that make no progress */
-	mono_t rtt_sample_at;
+	mono_t rtt_sample_at, activity_at;
+	uint32_t sampled_window; /* the congestion window at the last report of activity; 0: none */
 	bool has_rtt_sample;
 	uint64_t n_sent_packets;
 

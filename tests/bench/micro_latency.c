@@ -115,8 +115,9 @@ static size_t run_hour(struct rtt_cursor *mark)
 					       ? 0.65 + 0.35 * (rng_unit(&rng) + rng_unit(&rng))
 					       : 3;
 
-			samples[i] = (struct rtt_sample){ net_widen(net * APART << 40, NET_NARROW),
-							  (uint32_t)(true_us[net] * noise) };
+			samples[i] =
+				(struct rtt_sample){ net_widen(net * APART << 40, NET_NARROW),
+						     (uint32_t)(true_us[net] * noise), LOSS_NONE };
 		}
 		on_samples(samples, SAMPLES_PER_S, NULL);
 		bytes += read_all(mark);

@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void fuzz_rows(struct span bytes, struct rtt_cursor mark)
+static void fuzz_rows(struct span bytes, struct span paths, struct rtt_cursor mark)
 {
 	static struct digest_row rows[DIGEST_MAX_ROWS], again[DIGEST_MAX_ROWS];
 	struct rtt_table *table;
@@ -22,6 +22,7 @@ static void fuzz_rows(struct span bytes, struct rtt_cursor mark)
 	MUST(digest_pack(rows, n, &out) == 0 && digest_unpack(buf_span(&out), again, &n_again));
 	MUST(n_again == n && memcmp(rows, again, n * sizeof(rows[0])) == 0);
 	buf_fini(&out);
+	(void)digest_unpack_paths(paths, rows, n);
 	MUST(rtt_table_new(RTT_TABLE_MIN_BYTES, 1, &table) == 0);
 	for (size_t i = 0; i < n; i++) {
 		now = mono_add_ms(now, 30000);
@@ -38,10 +39,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct rtt_feed_message message;
 	struct pb_decoder door;
 
-	fuzz_rows(span_of(data, size), (struct rtt_cursor){ 0 });
+	fuzz_rows(span_of(data, size), span_of(data, size), (struct rtt_cursor){ 0 });
 	pb_decoder_init(&door, size);
 	if (rtt_feed_decode(&door, span_of(data, size), &message) == CODEC_OK)
-		fuzz_rows(message.rows, message.cursor);
+		fuzz_rows(message.rows, message.paths, message.cursor);
 	pb_decoder_fini(&door);
 	return 0;
 }

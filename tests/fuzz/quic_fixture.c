@@ -70,6 +70,13 @@ static void owner_release(void *arg, _Atomic uint32_t *count)
 	MUST(--n_admitted >= 0);
 }
 
+static void owner_on_activity(void *arg, const struct addr *client, bool is_lossy)
+{
+	(void)arg;
+	(void)client;
+	(void)is_lossy;
+}
+
 static void owner_on_rtt(void *arg, const struct addr *client, const struct conn_rtt *rtt)
 {
 	(void)arg, (void)client;
@@ -127,8 +134,9 @@ void fixture_init(void)
 
 void fixture_open(const struct quic_protocol *protocol, void *arg, const struct quic_limits *limits)
 {
-	static const struct quic_owner owner = { owner_permits, owner_admit, owner_release,
-						 owner_on_rtt, owner_on_conn_freed };
+	static const struct quic_owner owner = { owner_permits,     owner_admit,
+						 owner_release,     owner_on_rtt,
+						 owner_on_activity, owner_on_conn_freed };
 	const struct quic_server_setup setup = { .name = "fuzz",
 						 .fd = udp_fd,
 						 .loop = fixture.loop,

@@ -18,8 +18,13 @@ static void rows_of_all_six_lengths_come_back(void **state)
 	(void)state;
 	rng_seed(&rng, 1);
 	for (uint32_t i = 0; i < DIGEST_MAX_ROWS; i++)
-		rows[i] = (struct digest_row){ net_widen(rng_u64(&rng), i % 3), 1000 * (i + 1),
-					       500 * (i + 1), i + 1, i * i };
+		rows[i] = (struct digest_row){ net_widen(rng_u64(&rng), i % 3),
+					       1000 * (i + 1),
+					       500 * (i + 1),
+					       i + 1,
+					       i * i,
+					       PATH_UNKNOWN,
+					       0 };
 	buf_init(&out, DIGEST_MAX_BYTES);
 	assert_int_equal(digest_pack(rows, DIGEST_MAX_ROWS, &out), 0);
 	assert_true(digest_unpack(buf_span(&out), came, &n));

@@ -125,9 +125,10 @@ static void a_new_network_has_its_minute_among_heavier_ones(void **state)
 
 static void a_row_that_is_merged_comes_out_as_it_was_unless_it_is_outdated(void **state)
 {
-	const struct digest_row row = { net(1), digest_step_us(60), digest_spread_us(60, 3), 32,
-					500 };
-	const struct digest_row older = { net(1), 5000, 0, 128, 5000 };
+	const struct digest_row row = {
+		net(1), digest_step_us(60), digest_spread_us(60, 3), 32, 500, PATH_UNKNOWN, 0
+	};
+	const struct digest_row older = { net(1), 5000, 0, 128, 5000, PATH_UNKNOWN, 0 };
 
 	(void)state;
 	rtt_table_merge(table, &row, at(1));

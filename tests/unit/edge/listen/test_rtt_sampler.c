@@ -18,7 +18,7 @@ static void on_samples(const struct rtt_sample *samples, size_t n, void *arg)
 {
 	(void)arg;
 	for (size_t i = 0; i < n; i++)
-		++*(samples[i].net >> 40 == 0 ? &n_busy : &n_light);
+		*(samples[i].net >> 40 == 0 ? &n_busy : &n_light) += samples[i].rtt_us > 0;
 }
 
 static int set_up(void **state)
@@ -64,10 +64,10 @@ static void a_connection_that_lasts_is_sampled_again(void **state)
 
 static void the_least_time_counts_unless_the_path_has_surely_grown(void **state)
 {
-	const struct conn_rtt late_acks = { 20000, 60000, 1000, 100, 0 };
-	const struct conn_rtt unsteady = { 20000, 200000, 50000, 100, 0 };
-	const struct conn_rtt young = { 20000, 200000, 1000, 3, 0 };
-	const struct conn_rtt grown = { 20000, 200000, 1000, 100, 0 };
+	const struct conn_rtt late_acks = { 20000, 60000, 1000, 100, 0, 0 };
+	const struct conn_rtt unsteady = { 20000, 200000, 50000, 100, 0, 0 };
+	const struct conn_rtt young = { 20000, 200000, 1000, 3, 0, 0 };
+	const struct conn_rtt grown = { 20000, 200000, 1000, 100, 0, 0 };
 
 	(void)state;
 	assert_int_equal(rtt_sampler_path_us(&late_acks), 20000);
