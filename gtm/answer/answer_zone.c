@@ -223,8 +223,10 @@ static ALWAYS_INLINE void count_steered(const struct dns_response *a,
 {
 	metric_add(a->ctx->metrics, region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
 	query_stats_region(a->ctx->stats, region);
-	if (a->ctx->askers)
-		askers_add(a->ctx->askers, client, a->from);
+	if (!a->ctx->askers)
+		return;
+	askers_add(a->ctx->askers, client, a->from);
+	sent_clients_add(&a->ctx->askers->sent, client, (uint8_t)region);
 }
 
 /* Returns the offset of the target if the answer is a CNAME, and else 0. */
@@ -266,7 +268,7 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		a->ede = EDE_NOT_READY;
 		return 0;
 	}
-	if (lookup->alias) { /* its TTL limits the records too */
+	if (lookup->alias || chosen.has_short_ttl) { /* the TTL limits the records too */
 		lookup->nodata.at = a->len;
 		lookup->nodata.ttl_s = chosen.ttl_s;
 	}

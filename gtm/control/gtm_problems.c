@@ -9,6 +9,7 @@
 #include "daemon/problems/problem_list.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/dnssec/rrsig.h"
+#include "gtm/steer/path_status.h"
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 
@@ -282,4 +283,6 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 		problem_add(list, n_listed++ < n_gaps ? PROBLEM_CRITICAL : PROBLEM_WARNING,
 			    "dns_updates", "%s", json_string_value(text) ?: "");
 	gtm_problems_report_steering(control, list);
+	path_status_report(planner_rtts(control->planner), planner_decision(control->planner)->conf,
+			   list);
 }

@@ -10,6 +10,7 @@
 #include "cluster/records/geofence_record.h"
 #include "core/base/whole_second.h"
 #include "gtm/policy/fences.h"
+#include "gtm/policy/planner_paths.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/steer/steer_clock.h"
 
@@ -114,6 +115,8 @@ void gtm_steer(struct gtm_control *control)
 	if (targets != planner_decision(control->planner)->targets)
 		gtm_probes_update(control);
 	planner_set_targets(control->planner, targets);
+	planner_review_paths(control->planner, control->daemon.view, &control->askers.sent,
+			     gtm_now(control));
 	int r = planner_step(control->planner, control->daemon.view, gtm_now(control));
 
 	if (r == PLANNER_CHANGED) {

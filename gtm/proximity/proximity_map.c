@@ -43,8 +43,8 @@ struct prox_draft {
 	const struct prox_map *before;
 	const uint8_t *rankings;
 	uint16_t pin;
-	uint8_t exploring;
-	bool is_reserved;
+	uint8_t exploring, impaired;
+	bool is_reserved, is_avoided;
 };
 
 static const struct prox_leaf *leaf_at(const struct prox_map *map, uint32_t number)
@@ -233,6 +233,36 @@ void prox_draft_set(struct prox_draft *draft, const struct prefix *where, const 
 	draft_map_prefix(draft, where, leaf_as_measured);
 }
 
+static uint32_t leaf_as_impaired(uint32_t number, void *arg)
+{
+	struct prox_draft *draft = arg;
+	size_t n = draft->map->n_regions;
+	union leaf_buf buf;
+
+	memcpy(buf.bytes, leaf_at(draft->map, number), draft->map->leaf_bytes);
+	buf.leaf.impaired = draft->impaired;
+	buf.leaf.exploring = NO_REGION;
+	buf.leaf.is_known |= draft->is_reserved;
+	for (size_t mode = 0; draft->is_avoided && mode < N_RANK_MODES; mode++) {
+		uint8_t *order = buf.leaf.rankings + mode * n,
+			*at = memchr(order, draft->impaired, n);
+
+		MUST(at);
+		memmove(at, at + 1, (size_t)(order + n - 1 - at));
+		order[n - 1] = draft->impaired;
+	}
+	return leaf_index(draft, &buf.leaf);
+}
+
+void prox_draft_impair(struct prox_draft *draft, const struct prefix *where, uint8_t region,
+		       bool is_avoided)
+{
+	draft->impaired = region;
+	draft->is_avoided = is_avoided;
+	draft->is_reserved = client_ip_is_reserved(span_of(where->ip, where->len));
+	draft_map_prefix(draft, where, leaf_as_impaired);
+}
+
 int prox_draft_end(struct prox_draft *draft, struct prox_map **ret_map)
 {
 	int r = draft->r;
@@ -257,7 +287,7 @@ static void add_base_leaf(struct prox_draft *draft, const uint8_t *order)
 	size_t n = draft->map->n_regions;
 
 	buf.leaf.base = n_leaves(draft->map);
-	buf.leaf.exploring = NO_REGION;
+	buf.leaf.exploring = buf.leaf.impaired = NO_REGION;
 	buf.leaf.is_known = order != NULL;
 	for (size_t i = 0; i < n; i++) {
 		buf.leaf.rankings[RANK_BY_ALL * n + i] = order ? order[i] : (uint8_t)i;

@@ -29,10 +29,12 @@ struct prox_pin {
 };
 
 struct prox_leaf {
-	uint32_t base;      /* the index of the leaf that would be here without measurements */
-	uint16_t pin;       /* 1 + the index of the first matching pin; 0: none */
-	uint8_t exploring;  /* the region that its clients are exploring; or NO_REGION */
-	bool is_known;      /* the database locates it, or it is a measured private network */
+	uint32_t base;     /* the index of the leaf that would be here without measurements */
+	uint16_t pin;      /* 1 + the index of the first matching pin; 0: none */
+	uint8_t exploring; /* the region that its clients are exploring; or NO_REGION */
+	uint8_t impaired;  /* a region that its clients fail to reach, or are retrying; or NO_REGION
+			    */
+	bool is_known;     /* the database locates it, or it is a measured private network */
 	uint8_t rankings[]; /* all regions, the best first, once for each enum rank_mode */
 };
 
@@ -59,6 +61,9 @@ int prox_draft_new(const struct prox_map *before, struct prox_draft **ret_draft)
 void prox_draft_clear(struct prox_draft *draft, const struct prefix *where);
 void prox_draft_set(struct prox_draft *draft, const struct prefix *where, const uint8_t *rankings,
 		    uint8_t exploring);
+/* Sets `impaired`, ends any exploration, and with `is_avoided` ranks the region last. */
+void prox_draft_impair(struct prox_draft *draft, const struct prefix *where, uint8_t region,
+		       bool is_avoided);
 /* Frees the draft. Errors: -ENOMEM, -ENOBUFS (the tree is too large). */
 int prox_draft_end(struct prox_draft *draft, struct prox_map **ret_map);
 

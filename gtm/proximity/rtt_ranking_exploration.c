@@ -249,6 +249,7 @@ struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key
 void rtt_network_free(struct rtt_network *network)
 {
 	free(network->readings);
+	free(network->fault);
 	free(network);
 }
 

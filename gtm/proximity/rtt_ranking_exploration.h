@@ -54,6 +54,7 @@ struct rtt_network {
 	net_key key;
 	mono_t due_at;                /* for rtt_network_review() */
 	struct rtt_reading *readings; /* owned */
+	struct path_fault *fault;     /* owned; NULL: no edge has lately reported an arrival */
 	struct geo_place place;
 	mono_t challenged_at[N_RANK_MODES]; /* since when another ranking is better; or MONO_NEVER
 					     */

@@ -17,6 +17,7 @@ struct rtt_block {
 	net_key key;
 	mono_t due_at;
 	bool is_changed;
+	bool has_paths;                /* one of its networks may have a `fault` */
 	struct rtt_network **networks; /* owned; sorted by key, so each precedes those inside it */
 	size_t n;
 };
@@ -26,6 +27,10 @@ struct rtt_store {
 	struct rtt_block *blocks;
 	struct prox_map *map; /* a reference */
 	struct rtt_counts counts;
+	bool has_paths;
+	uint32_t edges[PROX_MAX_REGIONS]; /* these two as in struct path_context */
+	int32_t changed_s[PROX_MAX_REGIONS];
+	struct path_summary summaries[PROX_MAX_REGIONS];
 };
 
 static void drop_block(struct rtt_store *rtts, struct rtt_block *block)
@@ -144,6 +149,46 @@ const struct rtt_network *rtt_store_find(const struct rtt_store *rtts,
 	return found;
 }
 
+/* The end of the networks that share a /20 or /40 with the one at `first`. */
+static size_t group_end(const struct rtt_block *block, size_t first)
+{
+	net_key wide = net_widen(block->networks[first]->key, NET_WIDE);
+	size_t end = first;
+
+	while (end < block->n && net_widen(block->networks[end]->key, NET_WIDE) == wide)
+		end++;
+	return end;
+}
+
+const struct rtt_network *rtt_store_find_moved(const struct rtt_store *rtts, struct span ip)
+{
+	const struct rtt_block *block = find_block(rtts, net_of_ip(ip));
+	const struct rtt_network *found = NULL;
+
+	for (size_t i = 0; block && i < block->n; i++) {
+		const struct rtt_network *network = block->networks[i];
+
+		if (!network->fault || network->fault->phase == PATH_USUAL)
+			continue;
+		if (network->key == net_of_ip(ip))
+			return network;
+		if (network->fault->takes_group &&
+		    net_widen(network->key, NET_WIDE) == net_widen(net_of_ip(ip), NET_WIDE))
+			found = network;
+	}
+	return found;
+}
+
+bool rtt_store_has_paths(const struct rtt_store *rtts)
+{
+	return rtts->has_paths;
+}
+
+const struct path_summary *rtt_store_path_summary(const struct rtt_store *rtts, size_t region)
+{
+	return &rtts->summaries[region];
+}
+
 void rtt_store_each(const struct rtt_store *rtts,
 		    void (*fn)(const struct rtt_network *network, void *arg), void *arg)
 {
@@ -205,9 +250,10 @@ static bool can_add_network(const struct rtt_store *rtts, const struct latency_c
 	       conf->max_networks / (reading->n_samples < conf->min_samples ? 2 : 1);
 }
 
-static bool add_reading(struct rtt_store *rtts, const struct geo_baseline *baseline, net_key key,
-			const struct rtt_reading *reading)
+static bool add_reading(struct rtt_store *rtts, const struct geo_baseline *baseline,
+			const struct digest_row *row, const struct rtt_reading *reading, mono_t now)
 {
+	const net_key key = row->net;
 	struct rtt_block *block = find_block(rtts, key);
 	struct rtt_network *network = block ? find_network(block, key) : NULL;
 
@@ -219,6 +265,11 @@ static bool add_reading(struct rtt_store *rtts, const struct geo_baseline *basel
 	if (!network)
 		return false;
 	block->due_at = MONO_ZERO;
+	if (row->path != PATH_UNKNOWN && net_width_of(key) == NET_NARROW) {
+		block->has_paths = rtts->has_paths = true;
+		if (path_fault_add(network, baseline->n_regions, reading->region, row, now) < 0)
+			return false;
+	}
 	return rtt_network_add(network, baseline->conf, reading) == 0;
 }
 
@@ -240,7 +291,7 @@ size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline
 
 		/* If a wide network spans several locations, each region sees different clients. */
 		if (net_width_of(row->net) == NET_NARROW || is_one_location(baseline, row->net))
-			n_dropped += !add_reading(rtts, baseline, row->net, &reading);
+			n_dropped += !add_reading(rtts, baseline, row, &reading, now);
 	}
 	return n_dropped;
 }
@@ -261,6 +312,7 @@ static void review_block(struct rtt_store *rtts, struct rtt_block *block,
 		if (!mono_before(moment.now, network->due_at))
 			block->is_changed |= rtt_network_review(network, baseline, moment, open);
 		if (network->n_readings == 0) {
+			block->is_changed |= network->fault != NULL;
 			rtt_network_free(network);
 			rtts->counts.n_networks--;
 			continue;
@@ -309,6 +361,10 @@ static void write_block_to_map(struct prox_draft *draft, const struct rtt_block 
 		if (network->weight && net_width_of(network->key) == NET_NARROW)
 			(void)write_ranking(draft, baseline, network->key, network, of_wide);
 	}
+	for (size_t i = 0, end; block->has_paths && i < block->n; i = end) {
+		end = group_end(block, i);
+		path_faults_write(block->networks + i, end - i, draft);
+	}
 }
 
 static int rebuild_prox_map(struct rtt_store *rtts, const struct geo_baseline *baseline)
@@ -348,4 +404,39 @@ int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline
 			drop_block(rtts, block);
 	}
 	return is_changed ? err_pass(rebuild_prox_map(rtts, baseline)) : 0;
+}
+
+static void review_block_paths(struct rtt_store *rtts, struct rtt_block *block,
+			       const struct path_context *context)
+{
+	for (size_t i = 0, end; i < block->n; i = end) {
+		end = group_end(block, i);
+		block->is_changed |=
+			path_faults_review(block->networks + i, end - i, context, rtts->summaries);
+	}
+	block->has_paths = false;
+	for (size_t i = 0; i < block->n && !block->has_paths; i++)
+		block->has_paths = block->networks[i]->fault != NULL;
+}
+
+int rtt_store_review_paths(struct rtt_store *rtts, struct path_context *context)
+{
+	struct rtt_block *block, *next;
+	bool is_changed = false;
+
+	for (size_t i = 0; i < context->baseline->n_regions; i++) {
+		if (rtts->edges[i] && rtts->edges[i] != context->edges[i])
+			rtts->changed_s[i] = context->now_s;
+		rtts->edges[i] = context->edges[i];
+		context->changed_s[i] = rtts->changed_s[i];
+	}
+	memset(rtts->summaries, 0, sizeof(rtts->summaries));
+	rtts->has_paths = false;
+	TABLE_FOREACH (rtts->blocks, block, next) {
+		if (block->has_paths)
+			review_block_paths(rtts, block, context);
+		rtts->has_paths |= block->has_paths;
+		is_changed |= block->is_changed;
+	}
+	return is_changed ? err_pass(rebuild_prox_map(rtts, context->baseline)) : 0;
 }

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "gtm/proximity/rtt_ranking_exploration.h"
+#include "gtm/proximity/path_fault.h"
 
 struct rtt_store;
 
@@ -30,6 +30,13 @@ size_t rtt_store_add(struct rtt_store *rtts, const struct geo_baseline *baseline
  * may be explored. Errors: as prox_draft_end(); the last map stays, and the next call retries. */
 int rtt_store_review(struct rtt_store *rtts, const struct geo_baseline *baseline,
 		     struct steer_time moment, region_set open);
+/* False if no edge has lately reported an arrival, so that there are no paths to review. */
+bool rtt_store_has_paths(const struct rtt_store *rtts);
+/* Call once a second. Errors: as rtt_store_review(). */
+int rtt_store_review_paths(struct rtt_store *rtts, struct path_context *context);
+const struct path_summary *rtt_store_path_summary(const struct rtt_store *rtts, size_t region);
+/* The network whose path fault applies to this address, or NULL. Valid until the next review. */
+const struct rtt_network *rtt_store_find_moved(const struct rtt_store *rtts, struct span ip);
 /* Borrowed until the next review. */
 struct prox_map *rtt_store_map(const struct rtt_store *rtts);
 

@@ -11,13 +11,14 @@
 
 #include <stdatomic.h>
 
-#include "gtm/proximity/client_net.h"
+#include "gtm/proximity/sent_clients.h"
 
 enum { ASKERS_INDEX_BITS = 17 };
 enum asker { ASKER_UNSEEN, ASKER_SELF, ASKER_FOR_OTHERS };
 
 struct askers {                                         /* zero-initialized */
 	_Atomic uint16_t cells[1 << ASKERS_INDEX_BITS]; /* 14 bits of hash, then an enum asker */
+	struct sent_clients sent;
 };
 
 /* Of the /24 or /56, as steer_hash(). */

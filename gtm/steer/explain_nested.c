@@ -4,8 +4,19 @@
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "gtm/resolve/target_response_parse.h"
+#include "gtm/steer/path_status.h"
 #include "gtm/steer/query_log_reason.h"
 #include "gtm/steer/table_rows.h"
+
+static json_t *explain_one_name(const struct steer_table *table, size_t name,
+				const struct client_net *client, const struct rtt_store *rtts,
+				mono_t now)
+{
+	json_t *root = steer_explain(table, name, client, rtts, now);
+
+	path_status_explain(root, table, name, client, rtts, now);
+	return root;
+}
 
 struct nested_walk {
 	const struct steer_table *table;
@@ -28,7 +39,7 @@ static void add_nested_steps(struct nested_walk *walk, size_t parent, size_t nam
 		return;
 	json_object_set_new(walk->explained, names[name].name, json_true());
 	CLEANUP(json_drop)
-	json_t *root = steer_explain(walk->table, name, walk->client, walk->rtts, walk->now);
+	json_t *root = explain_one_name(walk->table, name, walk->client, walk->rtts, walk->now);
 	json_t *steps = json_object_get(root, "steps");
 
 	json_array_insert_new(
@@ -108,7 +119,7 @@ static json_t *walk_nested_path(struct nested_walk *walk, size_t name, enum targ
 json_t *explain_nested(const struct steer_table *table, size_t name,
 		       const struct client_net *client, const struct rtt_store *rtts, mono_t now)
 {
-	json_t *root = steer_explain(table, name, client, rtts, now);
+	json_t *root = explain_one_name(table, name, client, rtts, now);
 	json_t *answer = json_object_get(root, "answer");
 	CLEANUP(json_drop) json_t *explained = json_object();
 	CLEANUP(json_drop) json_t *addresses = json_array();

@@ -69,6 +69,20 @@ static uint8_t preferred_region(const struct steer_table *table, const struct st
 	return first_known_region(row, route->order);
 }
 
+/* True if the client's network has been moved away from the region that geography gives it. */
+static bool avoids_first_region(const struct steer_table *table, const struct steer_row *row,
+				const struct steer_route *route)
+{
+	const struct prox_leaf *leaf = route->leaf;
+
+	if (!leaf || leaf->impaired == NO_REGION || leaf->impaired == route->region)
+		return false;
+	const uint8_t *unmeasured = prox_map_base(table->decision->map, leaf)->rankings +
+				    (route->order.at - leaf->rankings);
+
+	return first_known_region(row, span_of(unmeasured, route->order.len)) == leaf->impaired;
+}
+
 struct steer_reason steer_reason_of(const struct steer_table *table, size_t name, uint16_t type,
 				    const struct client_net *client)
 {
@@ -98,6 +112,9 @@ struct steer_reason steer_reason_of(const struct steer_table *table, size_t name
 	} else if (first != NO_REGION && first != route.region) {
 		reason.word = skipping_word(row, first, family);
 		reason.skipped = table->conf->regions[first].name;
+	} else if (avoids_first_region(table, row, &route)) {
+		reason.word = "path";
+		reason.skipped = table->conf->regions[route.leaf->impaired].name;
 	} else {
 		reason.word = ranking_word(table, conf->policy, &route);
 		reason.is_diverted = route.by == STEER_BY_EXPLORATION;

@@ -5,6 +5,7 @@
  */
 #include "gtm/steer/steer.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "gtm/steer/region_select_scope.h"
 
@@ -37,6 +38,14 @@ struct steer_route steer_route(const struct steer_table *table, size_t name,
 	return route_at_level(table, name, family, client, table->rows[name].level);
 }
 
+static void limit_moved_ttl(const struct steer_route *route, struct steer_answer *answer)
+{
+	if (!route->leaf || route->leaf->impaired == NO_REGION)
+		return;
+	answer->ttl_s = MIN(answer->ttl_s, (uint32_t)PATH_TTL_S);
+	answer->has_short_ttl = true;
+}
+
 /* The HTTPS record comes from the region of the A records. The AAAA records may come from another
  * region, which then must serve HTTP/3 too. */
 static int choose_hints(const struct steer_table *table, size_t name,
@@ -53,6 +62,7 @@ static int choose_hints(const struct steer_table *table, size_t name,
 				       steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA,
 				       client, level);
 	answer->region = route.region;
+	limit_moved_ttl(&route, answer);
 	answer->is_fence_down = route.by == STEER_BY_GEOFENCE && route.fails_open;
 	if (answer->region >= 0) {
 		const struct steer_site *site = &row->sites[answer->region];
@@ -129,7 +139,7 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 	answer->ttl_s = row->ttl_s;
 	answer->scope_bits = 0;
 	answer->region = -1;
-	answer->is_null = false;
+	answer->is_null = answer->has_short_ttl = false;
 	answer->is_fence_down = is_indirect &&
 				(table->conf->names[name].n_fences || row->is_fenced_tree) &&
 				steer_is_prohibited(table, name, type, client, &answer->scope_bits);
@@ -148,6 +158,7 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 	const struct steer_route route =
 		route_at_level(table, name, steer_routed_family(table, row, family), client, level);
 	int region = route.region;
+	limit_moved_ttl(&route, answer);
 	if (!client->from_ecs || client->source_bits > 0)
 		answer->scope_bits = route.scope_bits;
 	if (region < 0 && route.fails_open && is_address &&
