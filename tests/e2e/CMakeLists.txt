@@ -25,7 +25,7 @@ set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
 	importer/large manifests outage_edges outage_network outage_origins package primary/patroni quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` and `--long` run these after the others.
-set(quiet error_steering/comparison robustness/robustness)
+set(quiet error_steering/comparison network_paths robustness/robustness)
 # Together, these have every operation and every fault of hosts.
 set(robustness_seeds 284 93)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
@@ -35,7 +35,7 @@ set(release_later cache_disk ctl edge files http2 steering)
 set(slow
 	acme_cluster address_change change dns_many_names dns_update_durability dns_update_promotions dnssec_rsa
 	dnssec_year drain_large_region drill_run endpoint_probes_scale failover/real_clients graders helm_values idle
-	importer/large latency operations/anycast rescue_drills rollout_etcd rollout_failures rollout_good_changes
+	importer/large latency network_paths operations/anycast rescue_drills rollout_etcd rollout_failures rollout_good_changes
 	rollout_watch_variants share_capacity share_cluster share_large_regions share_owner_failures slow zone_compare_large)
 set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network

@@ -37,7 +37,7 @@ struct flights {
 	struct block {
 		struct block *next;
 		struct flight flights[BLOCK_FLIGHTS];
-	} *blocks;
+	} * blocks;
 };
 
 /* ---- the event queue ---- */
@@ -303,7 +303,9 @@ static void begin_attempt(struct world *w, struct flight *f, enum attempt_kind k
 	f->result = faults_serve(w, STEERED, &f->request, server->index);
 	if (!f->request.is_hit && !f->result.has_no_origin)
 		score_origin_load(w, &f->request, was_tried);
-	f->link_ms = to ? faults_link_ms(w, f->entry.edge->region, to->region, f->request.attempt_dice) : 0;
+	f->link_ms =
+		to ? faults_link_ms(w, f->entry.edge->region, to->region, f->request.attempt_dice)
+		   : 0;
 	f->began_ms = w->now_ms;
 	f->end_ms = w->now_ms + f->result.took_ms + f->link_ms;
 	if (f->end_ms > f->deadline_ms) {
@@ -324,8 +326,9 @@ static void end_leg(struct world *w, struct flight *f, struct leg *leg, int took
 {
 	const struct result *r = &f->result;
 
-	leg->attempt.result = (struct result){ r->ending, r->status, r->grpc_status,
-					       r->is_trailers_only, r->has_no_origin, took_ms };
+	leg->attempt.result =
+		(struct result){ r->ending,           r->status,        r->grpc_status,
+				 r->is_trailers_only, r->has_no_origin, took_ms };
 	if (is_heard(leg))
 		edge_health_end(w, leg->edge, &f->request, &leg->attempt);
 }
@@ -333,7 +336,8 @@ static void end_leg(struct world *w, struct flight *f, struct leg *leg, int took
 /* Offers to repeat a local attempt that has failed or is still waiting. Returns true if it was. */
 static bool repeat(struct world *w, struct flight *f, bool is_waiting)
 {
-	if (!w->scenario->has_rescue || f->entry.attempt.kind != ATTEMPT_LOCAL || !is_heard(&f->entry))
+	if (!w->scenario->has_rescue || f->entry.attempt.kind != ATTEMPT_LOCAL ||
+	    !is_heard(&f->entry))
 		return false;
 	struct member *to = find_target(w, f, ASK_REPEAT);
 	if (!to)
@@ -360,13 +364,14 @@ static bool end_attempt(struct world *w, struct flight *f)
 	if (f->guest.edge)
 		end_leg(w, f, &f->guest, MAX(0, took_ms - f->link_ms));
 	end_leg(w, f, &f->entry, took_ms);
-	if (result->ending == ENDING_ANSWERED && (result->status >= 400 || result->is_trailers_only) &&
-	    repeat(w, f, false))
+	if (result->ending == ENDING_ANSWERED &&
+	    (result->status >= 400 || result->is_trailers_only) && repeat(w, f, false))
 		return false;
 	if (is_heard(&f->entry))
 		edge_health_done(w, f->entry.edge, &f->request, &f->entry.attempt);
 	settle(w, f, result->harm);
-	if (result->harm && f->request.route != ANY) /* a request that hangs affects its client until now */
+	if (result->harm &&
+	    f->request.route != ANY) /* a request that hangs affects its client until now */
 		w->scores.exposed_until_s = w->now_s + 1;
 	if (deserves_retry(result))
 		retry(w, f, STEERED, w->now_ms);

@@ -58,8 +58,9 @@ void origins_step(struct world *w, enum policy policy)
 
 		loads->pressure[i] = fmax(loads->regions[region] / origins_capacity_rps(w, region),
 					  loads->edges[i] / origins_edge_capacity_rps(w, i));
-		loads->queue_ms[i] = fmin(max_queue_ms(w, policy),
-					  fmax(0, loads->queue_ms[i] + 1000 * (loads->pressure[i] - 1)));
+		loads->queue_ms[i] =
+			fmin(max_queue_ms(w, policy),
+			     fmax(0, loads->queue_ms[i] + 1000 * (loads->pressure[i] - 1)));
 	}
 }
 
@@ -97,9 +98,11 @@ bool origins_have_crashed(const struct world *w, enum policy policy, int region)
 void origins_serve(struct world *w, enum policy policy, const struct request *request, int edge,
 		   struct result *result)
 {
-	static const struct result reset = {
-		.status = 502, .took_ms = 2, .harm = HARM_CLEAR, .is_exposed = true, .is_poisoned = true
-	};
+	static const struct result reset = { .status = 502,
+					     .took_ms = 2,
+					     .harm = HARM_CLEAR,
+					     .is_exposed = true,
+					     .is_poisoned = true };
 	struct loads *loads = &w->loads[policy];
 	int region = w->members[edge].region, n = w->scenario->n_origins;
 	int *until_ms = loads->down_until_ms[region];
