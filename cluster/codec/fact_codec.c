@@ -286,28 +286,21 @@ void load_fact_add(struct load_fact *sum, const struct load_fact *more)
 		add_service_rps(sum, more->services[i], more->services_rps[i]);
 }
 
-struct packed_row {
-	Meridian__ErrorCounts message;
-	uint32_t keys[ERROR_MAX_GROUPS], counts[2 * ERROR_MAX_GROUPS];
-};
-
 struct packed_errors {
 	Meridian__ErrorReport message;
-	struct packed_row rows[ERROR_MAX_SERVICES];
+	Meridian__ErrorCounts rows[ERROR_MAX_SERVICES];
 	Meridian__ErrorCounts *pointers[ERROR_MAX_SERVICES];
 };
 
-static void encode_error_counts(const struct error_counts *counts, struct packed_row *packed)
+static void encode_error_counts(const struct error_counts *counts, Meridian__ErrorCounts *row)
 {
-	Meridian__ErrorCounts *row = &packed->message;
-
 	meridian__error_counts__init(row);
 	row->service = counts->service;
 	row->load_rps = counts->load_rps;
 	row->requests = counts->all.requests;
 	row->failures = counts->all.failures;
-	row->network_requests = counts->suspects.requests + counts->ignored.requests;
-	row->network_failures = counts->suspects.failures + counts->ignored.failures;
+	row->network_requests = counts->ignored.requests;
+	row->network_failures = counts->ignored.failures;
 	row->networks = counts->networks;
 	row->failed_networks = counts->failed_networks;
 	row->has_edge = counts->edge != 0;
@@ -316,18 +309,16 @@ static void encode_error_counts(const struct error_counts *counts, struct packed
 	row->slow = counts->n_slow;
 	row->has_refused = counts->n_refused != 0;
 	row->refused = counts->n_refused;
-	row->has_suspect_requests = row->has_suspect_failures = counts->suspects.requests != 0;
-	row->suspect_requests = counts->suspects.requests;
-	row->suspect_failures = counts->suspects.failures;
-	row->groups = packed->keys;
-	row->group_counts = packed->counts;
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
-		if (!counts->groups[i].key)
-			continue;
-		row->groups[row->n_groups++] = counts->groups[i].key;
-		row->group_counts[row->n_group_counts++] = counts->groups[i].count.requests;
-		row->group_counts[row->n_group_counts++] = counts->groups[i].count.failures;
-	}
+	row->has_busy = counts->n_busy != 0;
+	row->busy = counts->n_busy;
+	row->has_futile = counts->n_futile != 0;
+	row->futile = counts->n_futile;
+	row->has_forwarded = counts->n_forwarded != 0;
+	row->forwarded = counts->n_forwarded;
+	row->has_proven = counts->n_proven != 0;
+	row->proven = counts->n_proven;
+	row->has_broken_kinds = counts->broken_kinds != 0;
+	row->broken_kinds = counts->broken_kinds;
 }
 
 /* The message lives in `storage`. Returns NULL if the report is not present. */
@@ -340,10 +331,9 @@ static Meridian__ErrorReport *encode_error_report(const struct error_report *rep
 		return NULL;
 	meridian__error_report__init(message);
 	message->has_truncated = message->truncated = report->is_truncated;
-	message->has_has_groups = message->has_groups = !report->lacks_groups;
 	for (size_t i = 0; i < report->n_rows; i++) {
 		encode_error_counts(&report->rows[i], &storage->rows[i]);
-		storage->pointers[i] = &storage->rows[i].message;
+		storage->pointers[i] = &storage->rows[i];
 		message->n_services += report->rows[i].all.failures > 0;
 	}
 	message->services = storage->pointers;
@@ -361,21 +351,20 @@ static bool decode_error_rows(Meridian__ErrorCounts *const *rows, size_t n,
 			.service = row->service,
 			.load_rps = row->load_rps,
 			.all = { row->requests, row->failures },
-			.suspects = { row->suspect_requests, row->suspect_failures },
 			.ignored = { row->network_requests - row->suspect_requests,
 				     row->network_failures - row->suspect_failures },
 			.n_slow = row->slow,
 			.n_refused = row->refused,
+			.n_busy = row->busy,
+			.n_futile = row->futile,
+			.n_forwarded = row->forwarded,
+			.n_proven = row->proven,
+			.broken_kinds = row->broken_kinds,
 			.networks = row->networks,
 			.failed_networks = row->failed_networks,
 			.edge = row->edge,
 		};
 
-		for (size_t k = 0; k < MIN(row->n_groups, row->n_group_counts / 2); k++)
-			error_counts_add_group(
-				&counts, (struct error_group){ row->groups[k],
-							       { row->group_counts[2 * k],
-								 row->group_counts[2 * k + 1] } });
 		if (!error_counts_valid(&counts))
 			return false;
 		error_report_add_row(report, &counts);
@@ -390,7 +379,6 @@ static bool decode_error_report(const Meridian__ErrorReport *message, struct err
 		return true;
 	report->is_present = true;
 	report->is_truncated = message->truncated;
-	report->lacks_groups = !message->has_groups;
 	return decode_error_rows(message->services, message->n_services, report) &&
 	       decode_error_rows(message->witnesses, message->n_witnesses, report);
 }

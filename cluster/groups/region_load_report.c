@@ -34,7 +34,6 @@ static bool load_equal(const struct load_fact *a, const struct load_fact *b)
 	return memcmp(a, b, offsetof(struct load_fact, traffic) + sizeof(a->traffic)) == 0 &&
 	       a->errors.is_present == b->errors.is_present &&
 	       a->errors.is_truncated == b->errors.is_truncated &&
-	       a->errors.lacks_groups == b->errors.lacks_groups &&
 	       a->errors.n_rows == b->errors.n_rows &&
 	       memcmp(a->errors.rows, b->errors.rows, a->errors.n_rows * sizeof(*a->errors.rows)) ==
 		       0;
@@ -166,14 +165,10 @@ static struct load_fact sum_region_load(const struct groups *groups)
 	return total;
 }
 
-/* GTMs get every total. So do edges while requests fail, because they count the same kinds. */
+/* GTMs get every total. */
 static void send_region_load(struct groups *groups)
 {
 	const struct load_fact total = sum_region_load(groups);
-	bool asks = false;
-
-	for (size_t i = 0; i < total.errors.n_rows; i++)
-		asks |= error_counts_ask(&total.errors.rows[i]);
 	size_t n;
 	const struct member *const *all = group_members(groups, LEVEL_WAN, &n);
 
@@ -189,7 +184,7 @@ static void send_region_load(struct groups *groups)
 		if (n_seen++ < N_ROTATING_RECIPIENTS) {
 			groups->next_recipient = first + i + 1;
 			groups->remote_peer = member->alive.addr;
-		} else if (!asks && !(certificate->roles & ROLE_GTM)) {
+		} else if (!(certificate->roles & ROLE_GTM)) {
 			continue;
 		}
 		send_load(groups, member, (struct swim_message){ .kind = SWIM_TOTAL }, &total);

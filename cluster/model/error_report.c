@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_report: when edges list different groups, a sum keeps those with the most failures.
+ * error_report: a full report keeps the rows with the most failures.
  */
 #include "cluster/model/error_report.h"
 
-#include <string.h>
-
-#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 
@@ -19,30 +16,24 @@ uint32_t error_service_key(const char *service)
 
 /* ---- counts ---- */
 
-/* Takes `part` out of `rest`. False: it does not fit. */
-static bool take_error_ratio(struct error_ratio *rest, struct error_ratio part)
-{
-	if (part.failures > part.requests || part.failures > rest->failures ||
-	    part.requests - part.failures > rest->requests - rest->failures)
-		return false;
-	rest->requests -= part.requests;
-	rest->failures -= part.failures;
-	return true;
-}
-
 bool error_counts_valid(const struct error_counts *counts)
 {
-	struct error_ratio of_kinds = counts->all, of_networks = counts->all;
-	bool is_valid = counts->all.requests <= MAX_REQUESTS &&
-			counts->all.failures <= counts->all.requests &&
-			take_error_ratio(&of_kinds, counts->suspects) &&
-			take_error_ratio(&of_kinds, counts->ignored);
+	const struct error_ratio all = counts->all, ignored = counts->ignored;
 
-	for (size_t i = 0; is_valid && i < ERROR_MAX_GROUPS; i++)
-		is_valid = take_error_ratio(i < ERROR_MAX_KINDS ? &of_kinds : &of_networks,
-					    counts->groups[i].count);
-	return is_valid && (uint64_t)counts->n_slow + counts->n_refused <= counts->all.failures &&
-	       counts->load_rps <= MAX_REQUESTS && !(counts->failed_networks & ~counts->networks);
+	if (all.requests > MAX_REQUESTS || counts->load_rps > MAX_REQUESTS)
+		return false;
+	if (all.failures > all.requests || ignored.failures > ignored.requests)
+		return false;
+	if (ignored.failures > all.failures ||
+	    ignored.requests - ignored.failures > all.requests - all.failures)
+		return false;
+	if ((uint64_t)counts->n_slow + counts->n_refused + counts->n_busy > all.failures)
+		return false;
+	if ((uint64_t)counts->n_futile + counts->n_proven > all.failures - ignored.failures)
+		return false;
+	if (counts->n_proven > counts->n_forwarded || counts->n_forwarded > all.requests)
+		return false;
+	return !(counts->failed_networks & ~counts->networks);
 }
 
 static void add_error_ratio(struct error_ratio *sum, struct error_ratio more)
@@ -51,57 +42,24 @@ static void add_error_ratio(struct error_ratio *sum, struct error_ratio more)
 	sum->failures += more.failures;
 }
 
-void error_counts_add_group(struct error_counts *counts, struct error_group group)
-{
-	struct error_group *least = &counts->groups[error_slots_begin(group.key)];
-
-	if (!group.key)
-		return;
-	for (size_t i = error_slots_begin(group.key); i < error_slots_end(group.key); i++) {
-		struct error_group *slot = &counts->groups[i];
-
-		if (slot->key == group.key) {
-			add_error_ratio(&slot->count, group.count);
-			return;
-		}
-		if (least->key && (!slot->key || slot->count.failures < least->count.failures))
-			least = slot;
-	}
-	if (!least->key || least->count.failures < group.count.failures)
-		*least = group;
-}
-
-struct error_ratio error_counts_group(const struct error_counts *counts, uint32_t key)
-{
-	for (size_t i = error_slots_begin(key); i < error_slots_end(key); i++) {
-		if (counts->groups[i].key == key)
-			return counts->groups[i].count;
-	}
-	return (struct error_ratio){ 0 };
-}
-
 void error_counts_add(struct error_counts *counts, const struct error_counts *more)
 {
 	struct error_counts sum = *counts;
 
 	sum.load_rps += more->load_rps;
 	add_error_ratio(&sum.all, more->all);
-	add_error_ratio(&sum.suspects, more->suspects);
 	add_error_ratio(&sum.ignored, more->ignored);
 	sum.n_slow += more->n_slow;
 	sum.n_refused += more->n_refused;
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++)
-		error_counts_add_group(&sum, more->groups[i]);
+	sum.n_busy += more->n_busy;
+	sum.n_futile += more->n_futile;
+	sum.n_forwarded += more->n_forwarded;
+	sum.n_proven += more->n_proven;
+	sum.broken_kinds |= more->broken_kinds;
 	sum.networks |= more->networks;
 	sum.failed_networks |= more->failed_networks;
 	if (error_counts_valid(&sum))
 		*counts = sum;
-}
-
-bool error_counts_ask(const struct error_counts *counts)
-{
-	return 100.0 * (counts->all.failures - counts->ignored.failures) >
-	       WATCH_PCT * (double)(counts->all.requests - counts->ignored.requests);
 }
 
 /* ---- rows ---- */
@@ -126,12 +84,6 @@ static size_t find_error_row(const struct error_report *report, const struct err
 	return at;
 }
 
-static void note_dropped_row(struct error_report *report, uint32_t n_failures)
-{
-	report->is_truncated |= n_failures > 0;
-	report->lacks_groups = true;
-}
-
 /* A full report drops the row with the fewest failures. */
 static void insert_error_row(struct error_report *report, struct error_counts row)
 {
@@ -143,7 +95,7 @@ static void insert_error_row(struct error_report *report, struct error_counts ro
 		row = take_error_row(report, at);
 		error_counts_add(&row, &more);
 	} else if (at == ERROR_MAX_SERVICES) {
-		note_dropped_row(report, MIN(row.all.failures, report->rows[at - 1].all.failures));
+		report->is_truncated |= row.all.failures && report->rows[at - 1].all.failures;
 		if (row.all.failures <= report->rows[at - 1].all.failures)
 			return;
 		report->n_rows--;
@@ -178,7 +130,7 @@ static void merge_edge_rows(struct error_report *report, uint32_t service, size_
 }
 
 /* Rows without failures come last. They are the first to give way. */
-static bool ends_with_witness(const struct error_report *report)
+static bool ends_without_failures(const struct error_report *report)
 {
 	return report->n_rows && !report->rows[report->n_rows - 1].all.failures;
 }
@@ -201,17 +153,8 @@ static bool merge_any_rows(struct error_report *report)
 
 void error_report_shrink(struct error_report *report)
 {
-	for (size_t i = report->n_rows; !ends_with_witness(report) && i-- > 0;) {
-		struct error_group *groups = report->rows[i].groups;
-
-		if (groups[0].key || groups[ERROR_MAX_KINDS].key) {
-			memset(groups, 0, sizeof(report->rows[i].groups));
-			report->lacks_groups = true;
-			return;
-		}
-	}
-	if (ends_with_witness(report) || (report->n_rows && !merge_any_rows(report)))
-		note_dropped_row(report, report->rows[--report->n_rows].all.failures);
+	if (ends_without_failures(report) || (report->n_rows && !merge_any_rows(report)))
+		report->is_truncated |= report->rows[--report->n_rows].all.failures > 0;
 }
 
 void error_report_set_edge(struct error_report *report, uint64_t edge)
@@ -227,7 +170,7 @@ void error_report_add_row(struct error_report *report, const struct error_counts
 	struct error_counts row = *counts;
 
 	if (report->n_rows == ERROR_MAX_SERVICES && row.all.failures &&
-	    !ends_with_witness(report) && !merge_any_rows(report)) {
+	    !ends_without_failures(report) && !merge_any_rows(report)) {
 		error_report_set_edge(report, 0); /* there is room for one row per service */
 		row.edge = 0;
 	}
@@ -239,7 +182,6 @@ void error_report_add(struct error_report *report, const struct error_report *mo
 {
 	report->is_present |= more->is_present;
 	report->is_truncated |= more->is_truncated;
-	report->lacks_groups |= more->lacks_groups;
 	for (size_t i = 0; i < more->n_rows; i++)
 		error_report_add_row(report, &more->rows[i]);
 }

@@ -232,15 +232,12 @@ struct view_service *view_services(struct view *view, size_t n)
 
 const struct error_report *view_errors(struct view *view, const struct error_report *report)
 {
-	static const struct error_report no_failures[] = {
-		{ .is_present = true },
-		{ .is_present = true, .lacks_groups = true },
-	};
+	static const struct error_report no_failures = { .is_present = true };
 
 	if (!report->is_present)
 		return NULL;
 	if (!report->n_rows && !report->is_truncated)
-		return &no_failures[report->lacks_groups];
+		return &no_failures;
 	struct error_report *copy = arena_take(&view_storage_of(view)->arena, sizeof(*copy));
 	if (copy)
 		*copy = *report;

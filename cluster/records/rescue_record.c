@@ -173,7 +173,7 @@ bool rescue_unpack(struct span record, const char *region, struct arena *arena,
 		row->service = decode_name_index(&c, &services, 2);
 		row->region = decode_name_index(&c, &regions, 1);
 		uint8_t flags = cursor_u8(&c);
-		row->is_ejected = false;
+		row->is_ejected = row->keeps_all = false;
 		row->is_drained = flags & DRAINED;
 		row->forward = flags >> FORWARD_SHIFT & RESCUE_FORWARD_ALL;
 		row->serves_hits = row->is_drained && row->forward == SERVES_HITS;

@@ -22,14 +22,16 @@ struct rescue_row {
 		uint32_t spare_rps;    /* shared by all edges of the forwarding region */
 	} targets[RESCUE_MAX_TARGETS]; /* best first */
 	size_t n_targets;
-	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
+	/* RESCUE_FORWARD_ALL: its requests fail, so it is no target and no shield. Edges of release
+	 * 0.4.0 forward this many of RESCUE_FORWARD_ALL without trying an origin. */
 	uint8_t forward;
 	bool is_ejected;  /* the reading edge; not on the wire */
+	bool keeps_all;   /* likewise: a RESCUE_KEEP_PREFIX row applies */
 	bool serves_hits; /* with is_drained: the edges may still serve fresh cache hits */
 };
 
-/* A row whose service name has this prefix, with a member_id_number(), tells that edge to forward
- * all of the service's requests. */
+/* A row whose service name has this prefix, with a member_id_number(), tells that edge that it is
+ * ejected: it takes no rescued requests, and forwards to its neighbours first. */
 #define RESCUE_EJECTED_PREFIX "%016" PRIx64 " "
 enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
 
@@ -39,6 +41,8 @@ enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
 /* A row named with this prefix and a service (empty: all) exists while a drain of the region is
  * past its deadline. */
 #define RESCUE_DEADLINE_PREFIX "drain-deadline "
+/* Likewise, while steering by error rate is off or overridden there. Edges then only repeat. */
+#define RESCUE_KEEP_PREFIX "keep "
 
 /* The roles of `failback: manual`: a passive region is drained, and an active one is its own
  * target. */

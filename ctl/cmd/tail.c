@@ -99,6 +99,15 @@ static void tail_print_hop(struct ctl *ctl, const json_t *record)
 			       SPAN_FMT(span_at(record, "cache_peer")));
 	if (has_text(record, "rescue", "from"))
 		tail_print_row(ctl, "rescue", "received from %s", string_at(record, "rescue_with"));
+	else if (has_text(record, "rescue", "repeat"))
+		tail_print_row(ctl, "rescue", "failed here, and was repeated in %s",
+			       string_at(record, "rescue_with"));
+	else if (has_text(record, "rescue", "repeat-failed"))
+		tail_print_row(ctl, "rescue", "failed here, and again in %s",
+			       string_at(record, "rescue_with"));
+	else if (has_text(record, "rescue", "errors"))
+		tail_print_row(ctl, "rescue", "forwarded to %s, because such requests fail here",
+			       string_at(record, "rescue_with"));
 	else if (json_object_get(record, "rescue"))
 		tail_print_row(ctl, "rescue", "forwarded to %s, cause: %s",
 			       string_at(record, "rescue_with"), string_at(record, "rescue"));

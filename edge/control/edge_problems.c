@@ -77,6 +77,19 @@ static void edge_problems_report_impact(struct edge_control *control, const char
 	}
 }
 
+static void edge_problems_report_hidden(struct edge_control *control, const char *service,
+					struct problem_list *list)
+{
+	const char *label;
+
+	if (outcome_windows_hides_fault(&control->outcomes.windows, service, &label))
+		problem_add(list, PROBLEM_WARNING, "errors",
+			    "Service %s: %s%s fail at the origins in %s, and another region serves "
+			    "them: see meridianctl pool list{at}",
+			    service, label ? "Requests like " : "Most requests", label ?: "",
+			    control->env.initial->edge->node.region);
+}
+
 static void edge_problems_report_limits(const struct daemon *daemon, struct problem_list *list)
 {
 	const struct view_member *peer =
@@ -116,6 +129,7 @@ void edge_problems_report(struct problem_list *list, void *arg)
 		const struct service_report report = edge_origin_report(control, i);
 
 		edge_problems_report_impact(control, report.name, list);
+		edge_problems_report_hidden(control, report.name, list);
 		if (report.health == HEALTH_DOWN || report.health == HEALTH_DEGRADED)
 			problem_add(list, PROBLEM_WARNING, "service",
 				    "Edge {member} reports service %s as %s: see meridianctl pool "

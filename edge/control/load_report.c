@@ -94,14 +94,8 @@ static struct traffic sample_traffic(struct edge_control *control)
 static void sample_service_errors(struct edge_control *control, const struct service_load *loads,
 				  size_t n, struct error_report *report)
 {
-	const struct view *view = control->daemon.view;
 	struct error_counts counts;
 
-	control->outcomes.windows.n_services = n;
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		if (view->members[i].errors && member_is_known_live(&view->members[i]))
-			outcome_windows_watch(&control->outcomes.windows, view->members[i].errors);
-	}
 	for (size_t i = 0; i < n && !edge_is_draining(&control->env); i++) {
 		if (!control->env.config->edge->services[i].error_steering ||
 		    !outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
@@ -160,6 +154,7 @@ static void on_load_report_timer(void *arg)
 
 void edge_report_start(struct edge_control *control)
 {
+	control->outcomes.windows.orders = &control->outcomes.orders;
 	control->usual_file = (struct usual_file){ &control->env, &control->outcomes.windows };
 	usual_file_open(&control->usual_file);
 	loop_timer_init(&control->report, control->env.loop, on_load_report_timer, control);

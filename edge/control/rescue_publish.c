@@ -236,6 +236,7 @@ json_t *edge_rescue_json(const struct edge_control *control)
 		{ "drained", "meridian_edge_rescued_total", "cause=\"drained\"" },
 		{ "excess", "meridian_edge_rescued_total", "cause=\"excess\"" },
 		{ "errors", "meridian_edge_rescued_total", "cause=\"errors\"" },
+		{ "repeat", "meridian_edge_rescued_total", "cause=\"repeat\"" },
 		{ "missed", "meridian_edge_rescue_missed_total" },
 		{ "taken", "meridian_edge_rescue_taken_total" },
 		{ "declined", "meridian_edge_rescue_declined_total" },

@@ -47,7 +47,7 @@ static bool uses_cache(const struct exchange *x)
 	       !exchange_has_connection_auth(x);
 }
 
-/* A drained edge has only looked for a fresh hit so far. If it cannot forward the request, it
+/* An edge that forwards has only looked for a fresh hit so far. If it keeps the request, it
  * starts an ordinary lookup. */
 static enum exchange_step bypass_cache(struct exchange *x)
 {
@@ -63,7 +63,9 @@ static enum exchange_step bypass_cache(struct exchange *x)
 	lookup_discard(x);
 	if (!rescue_out_decide(x, false))
 		return exchange_refuse(x, REASON_RESCUE_DECLINED);
-	return x->is_rescued_out ? enter_state(x, EXCHANGE_FETCH) : STEP_AGAIN;
+	/* A trial must reach an origin by a fetch of its own, which can be repeated. */
+	return x->is_rescued_out || rescue_out_is_trial(x) ? enter_state(x, EXCHANGE_FETCH)
+							   : STEP_AGAIN;
 }
 
 static enum exchange_step proxy_request(struct exchange *x)

@@ -81,6 +81,8 @@ static void fetch_end(struct fetch *fetch)
 	fetch_goto(fetch, FETCH_ENDED);
 	fetch_try_end(fetch->try, POOL_CANCELLED);
 	fetch_body_end(fetch);
+	if (fetch->survival)
+		fetch_survival_end(fetch);
 	if (fetch->timer.loop)
 		loop_timer_stop(&fetch->timer);
 	if (fetch->detached)
@@ -120,6 +122,10 @@ static void fetch_fall_back_or_fail(struct fetch *fetch)
 	struct fetch_fallback fallback;
 
 	fetch->pool->is_failing |= retry_was_unsent(fetch->reason);
+	if (fetch->survival) {
+		fetch_survival_begin(fetch);
+		return;
+	}
 	if (fetch->events->on_exhausted && !fetch->sent_interim && !fetch->body.lost &&
 	    fetch->events->on_exhausted(fetch->subscriber, fetch->reason, !fetch->touched,
 					&fallback))
@@ -238,6 +244,10 @@ static void on_try_failed(void *arg, enum close_reason reason, bool untouched)
 
 	try->requester = NULL;
 	if (try->state == FETCH_TRY_HEAD) {
+		/* A read on a reused connection counts as untouched, although it was sent. */
+		if (reason == REASON_ORIGIN_CLOSED &&
+		    (!untouched || http_method_is_safe(try->fetch->request->method)))
+			fetch_survival_note_drop(try);
 		fetch_try_failed(try, reason, untouched);
 		return;
 	}
@@ -284,6 +294,7 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 		.route = setup->route,
 		.is_probe = setup->is_probe,
 		.has_primary = setup->has_primary,
+		.checks_survival = setup->checks_survival,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = setup->request,
@@ -340,7 +351,7 @@ void fetch_leave(struct fetch *fetch)
 void fetch_hand_over(struct fetch *fetch, const struct http_head *request,
 		     const struct fetch_events *events, void *subscriber)
 {
-	MUST(fetch->kind == FETCH_KIND && fetch->subscriber && fetch->state >= FETCH_BODY);
+	MUST(fetch->kind == FETCH_KIND && fetch->subscriber);
 	fetch->request = request;
 	fetch->events = events;
 	fetch->subscriber = subscriber;

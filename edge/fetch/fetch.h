@@ -67,6 +67,8 @@ struct fetch_setup {
 	bool follows_reload; /* it begins in the current configuration's pool, if that accepts it */
 	bool is_probe;       /* its retries and hedges are not counted in the metrics */
 	bool has_primary;    /* a read-only refusal ends a try with REASON_READ_ONLY */
+	/* It ends with REASON_ORIGIN_DIED if an origin that dropped it is gone. */
+	bool checks_survival;
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
 	/* Borrowed until the subscriber leaves. */
@@ -95,7 +97,7 @@ void fetch_leave(struct fetch *fetch);
 /* Continues after a fallback without a pool. */
 void fetch_resume(struct fetch *fetch, const struct fetch_fallback *fallback);
 
-/* Passes the subscription and its reference to a new subscriber, during or after on_head. `request`
+/* Passes the subscription and its reference to a new subscriber. `request`
  * is borrowed until that subscriber leaves. */
 void fetch_hand_over(struct fetch *fetch, const struct http_head *request,
 		     const struct fetch_events *events, void *subscriber);

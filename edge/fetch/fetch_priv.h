@@ -78,13 +78,14 @@ struct fetch {
 	struct loop_task task;
 	struct loop_timer timer; /* TRY: starts a hedge or a retry if no origin has responded */
 	bool hedges;             /* the timer adds a try instead of replacing the first */
+	struct fetch_survival *survival; /* in `arena`; NULL: no origin has dropped the request */
 	struct pool_tried tried;
 	uint32_t n_tries, n_tries_before; /* in this pool; in earlier pools */
 	bool touched;                     /* the origin of the last failed try may have acted */
 	bool sent_interim;  /* a 1xx response was delivered, so no other origin may take over */
 	bool has_conn_auth; /* the request has NTLM, Negotiate or Kerberos credentials */
-	bool is_probe, has_primary; /* as in fetch_setup */
-	bool is_write;              /* as in fetch_fallback */
+	bool is_probe, has_primary, checks_survival; /* as in fetch_setup */
+	bool is_write;                               /* as in fetch_fallback */
 	bool tunnel, body_ended, response_ended;
 	bool detached; /* the subscriber has left, and a tunnel is still flushing */
 	struct arena arena;
@@ -172,6 +173,14 @@ void fetch_hedge(struct fetch *fetch);
 bool fetch_hedge_discard(struct fetch_try *try, unsigned status);
 /* Makes this try the winner, and cancels the other. */
 void fetch_hedge_resolve(struct fetch_try *try);
+
+/* ---- fetch_survival.c ---- */
+
+/* The try's origin has closed the connection without a response. */
+void fetch_survival_note_drop(struct fetch_try *try);
+/* IDLE, with `survival`: checks that origin, and then runs the fetch's task without `survival`. */
+void fetch_survival_begin(struct fetch *fetch);
+void fetch_survival_end(struct fetch *fetch);
 
 /* ---- fetch_drill.c ---- */
 

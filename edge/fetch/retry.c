@@ -48,6 +48,8 @@ enum retry_cause retry_cause_of(enum close_reason reason, bool untouched)
 		return untouched ? RETRY_REFUSED_STREAM : RETRY_TIMEOUT;
 	case REASON_ORIGIN_CLOSED:
 		return untouched ? RETRY_REFUSED_STREAM : RETRY_RESET;
+	case REASON_ORIGIN_DIED:
+		return RETRY_RESET;
 	case REASON_MEMORY:
 	case REASON_UPGRADE_REFUSED:
 	case REASON_BREAKER_OPEN:

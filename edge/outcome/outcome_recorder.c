@@ -7,9 +7,11 @@
 
 #include <string.h>
 
+#include "cluster/model/rules.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
-enum { FLUSH_MS = 200, MIN_SAMPLES_PER_S = 8 };
+enum { MIN_SAMPLES_PER_S = 8 };
 
 struct batch_mail {
 	struct mail mail;
@@ -58,15 +60,37 @@ void outcome_recorder_fini(struct outcome_recorder *recorder)
 		loop_timer_stop(&recorder->flush);
 }
 
+void outcome_rate_add(struct outcome_rate *rate, uint32_t second)
+{
+	if (second != rate->second) {
+		for (size_t i = 0; i < ARRAY_LEN(rate->debts); i++)
+			rate->debts[i] = MAX(
+				rate->debts[i] - (float)rate->n * REPEAT_BUDGET_PCT / 100, 0.0F);
+		rate->n_before = second == rate->second + 1 ? rate->n : 0;
+		rate->n = 0;
+		rate->second = second;
+	}
+	rate->n++;
+}
+
+bool outcome_rate_allows_repeat(const struct outcome_rate *rate, bool has_worked)
+{
+	float per_second = (float)MAX(rate->n, rate->n_before) * REPEAT_BUDGET_PCT / 100;
+
+	return !RULE(repeat_budget) || rate->debts[has_worked] < REPEAT_FAILURES + per_second;
+}
+
+void outcome_rate_add_failed_repeat(struct outcome_rate *rate, bool has_worked)
+{
+	rate->debts[has_worked]++;
+}
+
 float outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
 			       struct rng *rng)
 {
 	uint32_t second = (uint32_t)(loop_now(recorder->flush.loop).ns / (MS_PER_S * NS_PER_MS));
 
-	if (second != rate->second)
-		*rate = (struct outcome_rate){ second, 0,
-					       second == rate->second + 1 ? rate->n : 0 };
-	rate->n++;
+	outcome_rate_add(rate, second);
 	/* Each worker takes its part of the samples, but at least the minimum. */
 	uint64_t n_parts =
 		MIN(recorder->shared->n_workers, (size_t)ERROR_SAMPLES_PER_S / MIN_SAMPLES_PER_S);
@@ -79,7 +103,7 @@ void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcom
 {
 	if (recorder->n == 0)
 		loop_timer_set(&recorder->flush,
-			       mono_add_ms(loop_now(recorder->flush.loop), FLUSH_MS));
+			       mono_add_ms(loop_now(recorder->flush.loop), OUTCOME_FLUSH_MS));
 	if (recorder->n < OUTCOME_BATCH)
 		recorder->batch[recorder->n++] = *sample;
 }

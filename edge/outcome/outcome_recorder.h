@@ -7,15 +7,18 @@
 
 #include "core/base/rng.h"
 #include "core/event/mailbox.h"
+#include "edge/outcome/known_requests.h"
 #include "edge/outcome/outcome_windows.h"
 #include "edge/outcome/path_times.h"
 
-enum { OUTCOME_BATCH = 1024 };
+enum { OUTCOME_BATCH = 1024, OUTCOME_FLUSH_MS = 200 };
 
 /* Shared by all workers. */
 struct outcomes {                       /* starts zeroed */
 	struct outcome_windows windows; /* control thread only */
 	struct path_times times;
+	struct known_requests known;
+	struct orders orders;
 	size_t n_workers;
 };
 
@@ -30,7 +33,15 @@ struct outcome_recorder {
 /* One worker's request counts for one service and class. */
 struct outcome_rate { /* starts zeroed */
 	uint32_t second, n, n_before;
+	/* Of OUTCOME_ORIGIN: failed repeats that later requests have not made up for. Kinds that
+	 * have never worked, like a scanner's, cannot use up the budget of the others. */
+	float debts[2];
 };
+
+/* Counts a request. */
+void outcome_rate_add(struct outcome_rate *rate, uint32_t second);
+bool outcome_rate_allows_repeat(const struct outcome_rate *rate, bool has_worked);
+void outcome_rate_add_failed_repeat(struct outcome_rate *rate, bool has_worked);
 
 void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *shared,
 			   struct loop *loop, struct mailbox *control);

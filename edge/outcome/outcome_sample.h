@@ -25,6 +25,16 @@ enum outcome_result {
 	OUTCOME_ERROR,
 };
 
+/* What another region made of a request. */
+enum outcome_repeat {
+	REPEAT_NONE,
+	REPEAT_SERVED,
+	REPEAT_FAILED,
+	REPEAT_DECLINED, /* no origin got it there */
+};
+
+enum { OUTCOME_LABEL_MAX = 64 };
+
 struct outcome_sample {
 	uint32_t service; /* error_service_key() */
 	enum outcome_class class;
@@ -39,5 +49,15 @@ struct outcome_sample {
 	 * is only for `status`: its status was intended, or came from elsewhere. */
 	bool is_unsteered;
 	bool is_drill_client; /* its `network` began with the fault, so it has no history */
-	float weight;         /* how many requests it stands for; 0: it is only for steering */
+	bool is_read;         /* its method is safe */
+	bool is_safe;         /* it may be repeated */
+	bool is_long_poll;    /* its kind has recently been answered after LONG_POLL_S */
+	bool is_busy;         /* it got a 503 */
+	bool may_be_fatal;    /* as in known_requests.h */
+	bool is_unsent;       /* no origin could take it, so it tests none */
+	bool is_forwarded;    /* by an order: `result` is the other region's */
+	bool is_extra;        /* it was not drawn at random, and counts only for experiments */
+	enum outcome_repeat repeat;
+	float weight; /* how many requests it stands for; 0: it is only for steering */
+	char label[OUTCOME_LABEL_MAX]; /* of a failure: its method and URL pattern */
 };

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
@@ -14,11 +15,14 @@
 enum { MAX_SAMPLES = 4096, FORGET_S = 7 * 24 * 3600 };
 
 struct window_sample {
-	uint32_t second, network, kind, directory;
-	uint32_t group; /* of a failure: as from usual_group() */
+	uint32_t second, network;
 	enum outcome_class class;
-	enum standing standing;
 	enum failure_kind failure; /* N_FAILURE_KINDS: it succeeded */
+	bool is_ignored;           /* a scanner's */
+	bool is_forwarded; /* another region has served it, because such requests fail here */
+	bool is_in_doubt;  /* they may have stopped failing */
+	bool is_busy;      /* as in struct outcome_sample */
+	bool is_futile;    /* such requests fail in another region too */
 };
 
 struct outcome_window {
@@ -26,10 +30,12 @@ struct outcome_window {
 	uint32_t service, last_second;
 	struct window_sample *samples; /* owned; the oldest first */
 	size_t n, max;
-	struct watched_group {
-		uint32_t key, until;
-		float share; /* the highest of any edge's requests that fail in it; it decays */
-	} watched[ERROR_MAX_GROUPS];
+	struct experiments *experiments; /* owned; NULL: nothing has failed lately */
+	float n_forwarded, n_served;     /* of the latest requests, with cache hits */
+	uint32_t forwarded_at;
+	uint32_t fatal_until; /* requests that may kill origins have arrived lately */
+	uint32_t n_waiting,
+		prompt_at; /* long waits since the last prompt answer; its second, or 0 */
 	struct client_impact impact;
 	struct outcome_totals totals;
 	struct usual usual;
@@ -78,46 +84,63 @@ static void outcome_window_append(struct outcome_window *window, const struct wi
 
 /* ---- judging a sample ---- */
 
-/* Returns ERROR_MAX_GROUPS if the group is not watched. */
-static size_t watched_slot(const struct outcome_window *window, uint32_t key)
-{
-	for (size_t i = error_slots_begin(key); key && i < error_slots_end(key); i++) {
-		if (window->watched[i].key == key)
-			return i;
-	}
-	return ERROR_MAX_GROUPS;
-}
-
-static size_t watched_kind(const struct outcome_window *window, uint32_t kind, uint32_t directory)
-{
-	size_t slot = watched_slot(window, kind);
-
-	return slot < ERROR_MAX_GROUPS ? slot : watched_slot(window, directory);
-}
-
 static bool is_stray(const struct outcome_window *window, const struct outcome_sample *sample)
 {
 	return sample->class == OUTCOME_ORIGIN && sample->result != OUTCOME_ANSWERED &&
-	       usual_is_settled(&window->usual.any) && !usual_has_worked(&window->usual, sample) &&
-	       watched_kind(window, sample->kind, sample->directory) == ERROR_MAX_GROUPS;
+	       usual_is_settled(&window->usual.any) && !usual_has_worked(&window->usual, sample);
 }
 
-/* The 4xx responses of an ignored client are its own, and teach nothing. An edge that was idle must
- * not learn as usual what fails at the edge whose clients it gets. */
+static bool is_unanswered(const struct outcome_sample *sample)
+{
+	return sample->result == OUTCOME_STALLED || sample->result == OUTCOME_ABANDONED;
+}
+
+static bool has_waited(const struct outcome_sample *sample)
+{
+	if (is_unanswered(sample))
+		return true;
+	return sample->result == OUTCOME_ANSWERED && sample->min_slow_ms &&
+	       sample->took_ms >= sample->min_slow_ms * SLOW_DIVISOR;
+}
+
+static void watch_for_silence(struct outcome_window *window, const struct outcome_sample *sample)
+{
+	if (!has_waited(sample)) {
+		window->n_waiting = 0;
+		window->prompt_at = window->last_second + 1;
+	} else if (!sample->stalled_ms || sample->result == OUTCOME_STALLED) {
+		window->n_waiting++;
+	}
+}
+
+/* Among long polls, other answers go on. */
+static bool is_silent(const struct outcome_window *window)
+{
+	return window->n_waiting >= SILENT_RUN && window->last_second >= window->prompt_at + 1;
+}
+
 static enum usual_verdict judge_sample(struct outcome_window *window,
 				       const struct outcome_sample *sample, enum standing standing)
 {
-	const struct usual_kind *any = &window->usual.any;
-	bool is_inherited =
-		(sample->result == OUTCOME_REFUSED || sample->result == OUTCOME_ABANDONED) &&
-		(any->n_answers < WATCH_S || window->last_second < any->settled_at + WATCH_S) &&
-		!usual_has_worked(&window->usual, sample) &&
-		watched_kind(window, sample->kind, sample->directory) < ERROR_MAX_GROUPS;
+	if (sample->class != OUTCOME_ORIGIN)
+		return sample->result == OUTCOME_ANSWERED ? USUAL_SUCCESS : USUAL_FAILURE;
+	if (sample->repeat == REPEAT_SERVED && sample->result != OUTCOME_ERROR)
+		return USUAL_FAILURE; /* another region has answered better */
+	/* The 4xx responses of an ignored client are its own, and teach nothing. */
+	if (sample->result == OUTCOME_REFUSED && standing == STANDING_IGNORED)
+		return USUAL_FAILURE;
+	/* An edge that has just started must not learn a hang as usual. */
+	if (RULE(silence_is_never_usual) && is_silent(window) &&
+	    window->usual.any.n_answers < YOUNG_ANSWERS && !sample->is_long_poll &&
+	    (is_unanswered(sample) || window->prompt_at))
+		return USUAL_FAILURE;
+	enum usual_verdict verdict = usual_judge(&window->usual, sample, window->last_second + 1);
 
-	if (sample->class == OUTCOME_ORIGIN && !is_inherited &&
-	    (sample->result != OUTCOME_REFUSED || standing != STANDING_IGNORED))
-		return usual_judge(&window->usual, sample, window->last_second + 1);
-	return sample->result == OUTCOME_ANSWERED ? USUAL_SUCCESS : USUAL_FAILURE;
+	/* How long a poll waits depends on the hour. */
+	if (RULE(long_polls) && verdict == USUAL_FAILURE && sample->is_long_poll &&
+	    sample->result == OUTCOME_ANSWERED && !is_silent(window))
+		return USUAL_DOUBTFUL;
+	return verdict;
 }
 
 /* Rollouts compare 4xx responses by their own counters. */
@@ -147,11 +170,94 @@ static void add_to_impact(struct outcome_window *window, const struct window_sam
 		count->gap_s = sample->second - count->failed_at;
 		count->failed_at = sample->second;
 	}
-	if (!is_unsteered && sample->standing == STANDING_IGNORED)
+	if (!is_unsteered && sample->is_ignored)
 		count->n_own += weight;
 }
 
-static void outcome_window_add(struct outcome_window *window, const struct outcome_sample *sample)
+/* ---- experiments ---- */
+
+static enum trouble trouble_of(const struct outcome_sample *sample, enum usual_verdict verdict,
+			       enum standing standing)
+{
+	if (verdict == USUAL_FAILURE)
+		return standing == STANDING_IGNORED ? TROUBLE_STRAY : TROUBLE_UNUSUAL;
+	return RULE(try_usual_waits) && has_waited(sample) ? TROUBLE_USUAL : TROUBLE_NONE;
+}
+
+/* Returns as experiments_add(). */
+static bool add_to_experiments(struct outcome_windows *windows, struct outcome_window *window,
+			       const struct outcome_sample *sample, enum usual_verdict verdict,
+			       enum standing standing)
+{
+	enum trouble trouble = trouble_of(sample, verdict, standing);
+
+	if (sample->class != OUTCOME_ORIGIN || sample->is_unsteered || sample->is_unsent)
+		return false;
+	if (sample->stalled_ms && sample->result != OUTCOME_STALLED)
+		return false; /* it has counted when it stalled */
+	/* A client that an origin refuses must not get around that in another region. */
+	if (sample->result == OUTCOME_REFUSED && standing != STANDING_ORDINARY)
+		return false;
+	if (!window->experiments && trouble != TROUBLE_NONE) {
+		window->experiments = malloc(sizeof(*window->experiments));
+		if (window->experiments)
+			experiments_init(window->experiments, windows->orders, window->service);
+	}
+	return window->experiments && experiments_add(window->experiments, sample,
+						      usual_group(&window->usual, sample), trouble);
+}
+
+/* `weight` is 0 for the second sample of a request. */
+static void add_to_report(struct outcome_window *window, const struct window_sample *sample,
+			  float weight)
+{
+	if (weight > 0 && !sample->is_ignored) {
+		window->n_forwarded *= 1 - 1.0F / HERE_MEMORY;
+		window->n_served *= 1 - 1.0F / HERE_MEMORY;
+		window->n_forwarded += sample->is_forwarded ? weight : 0;
+		window->n_served += weight;
+	}
+	if (sample->is_forwarded)
+		window->forwarded_at = sample->second;
+	outcome_window_append(window, sample);
+}
+
+static void add_forwarded(struct outcome_window *window, const struct outcome_sample *sample)
+{
+	if (sample->stalled_ms && sample->result != OUTCOME_STALLED)
+		return;
+	enum forwarded result = window->experiments
+					? experiments_add_forwarded(window->experiments, sample)
+					: FORWARDED_IN_VAIN;
+	struct window_sample judged = {
+		window->last_second,  sample->network,
+		OUTCOME_ORIGIN,       N_FAILURE_KINDS,
+		.is_forwarded = true, .is_in_doubt = result == FORWARDED_IN_DOUBT,
+	};
+
+	if (sample->is_extra || sample->repeat == REPEAT_DECLINED)
+		return;
+	if (sample->result >= OUTCOME_BROKEN) {
+		judged.failure = sample->result == OUTCOME_ERROR ? FAILURE_ERROR : FAILURE_BROKEN;
+		judged.is_forwarded = false;
+		judged.is_futile = true;
+		add_to_impact(window, &judged, sample->weight, false);
+	} else if (result == FORWARDED_IN_VAIN) {
+		return; /* it may be a usual wait or 4xx */
+	}
+	add_to_report(window, &judged, sample->weight);
+}
+
+/* ---- adding a sample ---- */
+
+/* While others are answered, a read that waits may be a long poll. Only its end moves clients. */
+static bool awaits_its_end(const struct outcome_window *window, const struct outcome_sample *sample)
+{
+	return RULE(long_polls) && sample->is_read && sample->stalled_ms && !is_silent(window);
+}
+
+static void outcome_window_add(struct outcome_windows *windows, struct outcome_window *window,
+			       const struct outcome_sample *sample)
 {
 	static const enum failure_kind failures[] = {
 		[OUTCOME_ANSWERED] = FAILURE_LATE, [OUTCOME_REFUSED] = FAILURE_REFUSED,
@@ -160,37 +266,50 @@ static void outcome_window_add(struct outcome_window *window, const struct outco
 	};
 	uint32_t second = window->last_second;
 	bool is_origin = sample->class == OUTCOME_ORIGIN;
-	bool is_counted = usual_had_stalled(&window->usual, sample);
+	bool is_stall = sample->result == OUTCOME_STALLED;
+	bool is_counted = !is_stall && usual_had_stalled(&window->usual, sample);
+	enum standing standing = sample->is_drill_client
+					 ? STANDING_ORDINARY
+					 : suspects_standing(&window->suspects, sample->network,
+							     is_stray(window, sample), second);
+
+	if (sample->may_be_fatal)
+		window->fatal_until = second + WATCH_S;
+	if (is_origin)
+		watch_for_silence(window, sample);
+	enum usual_verdict verdict = judge_sample(window, sample, standing);
+	bool failed = verdict == USUAL_FAILURE;
 	struct window_sample judged = {
 		second,
 		sample->network,
-		sample->kind,
-		sample->directory,
-		.class = sample->class,
-		.standing = suspects_standing(&window->suspects, sample->network,
-					      is_stray(window, sample), second),
+		sample->class,
+		failed ? failures[sample->result] : N_FAILURE_KINDS,
+		.is_busy = sample->is_busy,
+		.is_ignored = standing == STANDING_IGNORED,
+		.is_futile = add_to_experiments(windows, window, sample, verdict, standing),
 	};
 
-	if (sample->is_drill_client)
-		judged.standing = STANDING_ORDINARY;
-	enum usual_verdict verdict = judge_sample(window, sample, judged.standing);
-	bool failed = verdict == USUAL_FAILURE;
-
-	judged.failure = failed ? failures[sample->result] : N_FAILURE_KINDS;
-	if (is_counted || (sample->result == OUTCOME_STALLED && !failed))
-		return; /* the request counts once, by its other sample */
-	if (is_origin)
+	if (sample->is_extra || (is_stall && !failed))
+		return;
+	if (is_origin && !is_counted)
 		add_to_totals(&window->totals, judged.failure, sample->weight);
 	if ((is_origin && sample->is_unsteered) || verdict == USUAL_DOUBTFUL)
 		return;
-	if (!sample->is_unsteered)
+	if (sample->repeat == REPEAT_SERVED) {
+		judged.failure = N_FAILURE_KINDS;
+		judged.is_forwarded = true;
+		judged.is_ignored = failed = false;
+	}
+	if (!sample->is_unsteered && !is_counted)
 		suspects_add(&window->suspects, sample->network, failed, second);
-	if (judged.failure == FAILURE_REFUSED && judged.standing == STANDING_IGNORED)
+	if (judged.failure == FAILURE_REFUSED && judged.is_ignored)
 		return;
-	add_to_impact(window, &judged, sample->weight, sample->is_unsteered);
-	judged.failure = sample->is_unsteered ? N_FAILURE_KINDS : judged.failure;
-	judged.group = failed ? usual_group(&window->usual, sample) : 0;
-	outcome_window_append(window, &judged);
+	if (!is_counted)
+		add_to_impact(window, &judged, sample->weight, sample->is_unsteered);
+	if (sample->is_unsteered)
+		judged.failure = N_FAILURE_KINDS;
+	if (awaits_its_end(window, sample) ? !is_stall : !is_counted)
+		add_to_report(window, &judged, sample->is_unsteered ? 0 : sample->weight);
 }
 
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
@@ -202,131 +321,49 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 		if (!window)
 			continue;
 		window->last_second = windows->second;
-		outcome_window_add(window, &samples[i]);
-	}
-}
-
-/* ---- the groups to count ---- */
-
-static void watch_group(struct outcome_window *window, uint32_t key, float share, uint32_t second)
-{
-	struct watched_group *least = &window->watched[error_slots_begin(key)];
-
-	for (size_t i = error_slots_begin(key); i < error_slots_end(key); i++) {
-		struct watched_group *slot = &window->watched[i];
-
-		if (key && slot->key == key) {
-			*slot = (struct watched_group){ key, second + WATCH_S,
-							MAX(share, slot->share) };
-			return;
-		}
-		least = slot->share < least->share ? slot : least;
-	}
-	if (key && share > least->share)
-		*least = (struct watched_group){ key, second + WATCH_S, share };
-}
-
-void outcome_windows_watch(struct outcome_windows *windows, const struct error_report *report)
-{
-	for (size_t i = 0; i < report->n_rows && report->rows[i].all.failures; i++) {
-		const struct error_counts *row = &report->rows[i];
-		struct outcome_window *window =
-			error_counts_ask(row) ? outcome_window_find(windows, row->service) : NULL;
-
-		/* The number of windows bounds what reports of unknown services can allocate. */
-		if (!window && error_counts_ask(row) &&
-		    TABLE_COUNT(windows->table) < windows->n_services + ERROR_MAX_SERVICES)
-			window = outcome_window_get(windows, row->service);
-
-		for (size_t k = 0; window && k < ERROR_MAX_GROUPS; k++) {
-			if (row->groups[k].count.failures)
-				watch_group(window, row->groups[k].key,
-					    (float)row->groups[k].count.failures /
-						    (float)row->all.requests,
-					    windows->second);
-		}
-	}
-}
-
-static bool sample_is_evidence(const struct window_sample *sample)
-{
-	return sample->class == OUTCOME_ORIGIN && sample->failure != N_FAILURE_KINDS &&
-	       sample->standing != STANDING_IGNORED;
-}
-
-/* Takes the groups of a few failures as candidates. Those with many are likely to be among them. */
-static void watch_own_failures(struct outcome_window *window, const struct error_counts *counts,
-			       uint32_t second)
-{
-	const struct window_sample *end = window->samples + window->n;
-	size_t stride = 1 + (counts->all.failures - counts->ignored.failures) / ERROR_MAX_GROUPS;
-	size_t n_seen = second;
-
-	for (const struct window_sample *one = window->samples; one < end; one++) {
-		unsigned of_kind = 0, of_network = 0;
-
-		if (!sample_is_evidence(one) || n_seen++ % stride)
-			continue;
-		for (const struct window_sample *other = window->samples; other < end; other++) {
-			if (!sample_is_evidence(other))
-				continue;
-			of_kind +=
-				other->group == one->group && other->standing == STANDING_ORDINARY;
-			of_network += other->network == one->network;
-		}
-		watch_group(window, one->group, (float)of_kind / (float)counts->all.requests,
-			    second);
-		watch_group(window, one->network, (float)of_network / (float)counts->all.requests,
-			    second);
+		if (samples[i].is_forwarded)
+			add_forwarded(window, &samples[i]);
+		else
+			outcome_window_add(windows, window, &samples[i]);
 	}
 }
 
 /* ---- counting ---- */
 
-static void count_sample(struct error_ratio *count, const struct window_sample *sample)
+static void count_sample(struct error_ratio *count, bool failed)
 {
 	count->requests++;
-	count->failures += sample->failure != N_FAILURE_KINDS;
+	count->failures += failed;
 }
 
 static void count_classes(const struct outcome_window *window, struct error_counts *classes)
 {
+	/* Forwarding costs every client a detour, which DNS can save. */
+	bool most_are_forwarded = 100 * window->n_forwarded > FORWARDED_PCT * window->n_served;
+	/* But it would also move the clients whose requests kill origins. */
+	bool must_stay = RULE(quarantine) && window->last_second < window->fatal_until;
+
 	for (size_t i = 0; i < window->n; i++) {
 		const struct window_sample *sample = &window->samples[i];
 		struct error_counts *counts = &classes[sample->class];
 		uint64_t bit = UINT64_C(1) << sample->network / 2 % 64;
+		bool is_proof = sample->is_forwarded && !sample->is_in_doubt &&
+				most_are_forwarded && !must_stay;
+		bool failed = sample->failure != N_FAILURE_KINDS || is_proof;
 
-		count_sample(&counts->all, sample);
-		if (sample->standing != STANDING_ORDINARY)
-			count_sample(sample->standing == STANDING_SUSPECT ? &counts->suspects
-									  : &counts->ignored,
-				     sample);
+		count_sample(&counts->all, failed);
 		counts->n_slow += sample->failure == FAILURE_LATE;
 		counts->n_refused += sample->failure == FAILURE_REFUSED;
-		counts->networks |= bit;
-		counts->failed_networks |= sample->failure != N_FAILURE_KINDS ? bit : 0;
-	}
-}
-
-static void count_groups(const struct outcome_window *window, enum outcome_class class,
-			 struct error_counts *counts)
-{
-	struct error_ratio slots[ERROR_MAX_GROUPS + 1] = { 0 };
-
-	for (size_t i = 0; i < window->n; i++) {
-		const struct window_sample *sample = &window->samples[i];
-
-		if (sample->class != class)
+		counts->n_busy += sample->failure == FAILURE_ERROR && sample->is_busy;
+		counts->n_forwarded += sample->is_forwarded;
+		counts->n_proven += is_proof;
+		if (sample->is_ignored) {
+			count_sample(&counts->ignored, failed);
 			continue;
-		count_sample(&slots[watched_slot(window, sample->network)], sample);
-		if (sample->standing == STANDING_ORDINARY)
-			count_sample(&slots[watched_kind(window, sample->kind, sample->directory)],
-				     sample);
-	}
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
-		if (slots[i].requests)
-			error_counts_add_group(
-				counts, (struct error_group){ window->watched[i].key, slots[i] });
+		}
+		counts->n_futile += failed && !is_proof && (sample->is_futile || must_stay);
+		counts->networks |= bit;
+		counts->failed_networks |= failed ? bit : 0;
 	}
 }
 
@@ -340,7 +377,6 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 {
 	struct outcome_window *window = outcome_window_find(windows, error_service_key(service));
 	struct error_counts classes[N_OUTCOME_CLASSES] = { 0 };
-	bool is_watching = false;
 
 	if (!window)
 		return false;
@@ -351,14 +387,10 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			: OUTCOME_ORIGIN;
 	struct error_counts *counts = &classes[class];
 
-	if (class == OUTCOME_ORIGIN && error_counts_ask(counts))
-		watch_own_failures(window, counts, windows->second);
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++)
-		is_watching |= window->watched[i].key != 0;
-	/* Without a row, its load would count as successes. */
-	if (!counts->all.failures && !is_watching)
+	if (window->experiments && classes[OUTCOME_ORIGIN].all.failures)
+		counts->broken_kinds = experiments_broken_kinds(window->experiments);
+	if (!counts->all.failures && !counts->n_forwarded)
 		return false;
-	count_groups(window, class, counts);
 	counts->service = window->service;
 	*ret_counts = *counts;
 	return true;
@@ -371,6 +403,21 @@ enum impact outcome_windows_impact(struct outcome_windows *windows, const char *
 		outcome_window_find(windows, error_service_key(service));
 
 	return window ? client_impact_of(&window->impact, failure, windows->second) : IMPACT_NONE;
+}
+
+bool outcome_windows_hides_fault(struct outcome_windows *windows, const char *service,
+				 const char **ret_label)
+{
+	const struct outcome_window *window =
+		outcome_window_find(windows, error_service_key(service));
+
+	if (!window || !window->experiments || !window->forwarded_at ||
+	    windows->second > window->forwarded_at + EVIDENCE_S)
+		return false;
+	const struct experiment *first = experiments_first_helped(window->experiments);
+
+	*ret_label = first && first != &window->experiments->service ? first->label : NULL;
+	return first != NULL;
 }
 
 const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
@@ -393,10 +440,18 @@ struct usual *outcome_windows_usual(struct outcome_windows *windows, const char 
 
 /* ---- time ---- */
 
+static void end_experiments(struct outcome_window *window)
+{
+	if (window->experiments)
+		experiments_fini(window->experiments);
+	free(TAKE(window->experiments));
+}
+
 static void outcome_window_free(struct outcome_windows *windows, struct outcome_window *window)
 {
 	/* The analyzer assumes that a table that is not empty may have no first item. */
 	TABLE_DELETE(windows->table, window); /* NOLINT(clang-analyzer-*) */
+	end_experiments(window);
 	free(window->samples);
 	free(window);
 }
@@ -415,11 +470,8 @@ static void outcome_window_advance(struct outcome_window *window, uint32_t secon
 		free(TAKE(window->samples));
 		window->max = 0;
 	}
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
-		window->watched[i].share *= 1 - 1.0F / EVIDENCE_S;
-		if (window->watched[i].until <= second)
-			window->watched[i] = (struct watched_group){ 0 };
-	}
+	if (window->experiments && !experiments_advance(window->experiments))
+		end_experiments(window);
 	client_impact_decay(&window->impact);
 }
 

@@ -7,6 +7,7 @@
 
 #include "cluster/model/error_report.h"
 #include "edge/outcome/client_impact.h"
+#include "edge/outcome/experiments.h"
 #include "edge/outcome/usual.h"
 
 /* A service's sampled requests that needed an origin, for rollouts. Steering sets some networks
@@ -20,14 +21,12 @@ struct outcome_totals {
 struct outcome_windows { /* starts zeroed */
 	struct outcome_window *table;
 	uint32_t second;
-	size_t n_services; /* that the edge has; the caller sets it before watching */
+	struct orders *orders; /* borrowed; the caller sets it before the first sample */
 };
 
 /* Without memory, samples are dropped. */
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
 			 size_t n);
-/* Begins to count the groups that fail in another edge's report. Once a second for each. */
-void outcome_windows_watch(struct outcome_windows *windows, const struct error_report *report);
 /* Counts the last ERROR_WINDOW_S seconds. Returns false if the service needs no row. */
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts);
@@ -37,6 +36,10 @@ void outcome_windows_fini(struct outcome_windows *windows);
 
 enum impact outcome_windows_impact(struct outcome_windows *windows, const char *service,
 				   enum failure_kind failure);
+/* True if rescue hides a fault. `*ret_label` is then an example of what fails, or NULL if most
+ * requests do. It is valid until the next sample. */
+bool outcome_windows_hides_fault(struct outcome_windows *windows, const char *service,
+				 const char **ret_label);
 /* NULL: the service has had no request for a week. */
 const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
 						    const char *service);

@@ -196,20 +196,13 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 
 	if (levels[0] == levels[1]) /* the directory has taken the kind's slot */
 		levels[0] = NULL;
-	/* Clients end long polls too, but a service that has hardly answered yet is hanging. */
-	if (sample->result > OUTCOME_ABANDONED ||
-	    (sample->result == OUTCOME_ABANDONED && !usual_is_settled(&usual->any)))
+	if (sample->result > OUTCOME_ABANDONED)
 		return USUAL_FAILURE;
-	/* Among long polls, other answers go on. If they have stopped, the first ones were normal.
-	 */
-	if (sample->result == OUTCOME_STALLED && usual->any.learned_at + 1 < second && levels[0] &&
-	    2 * levels[0]->n_answers >= USUAL_RECENT &&
-	    usual_is_late(levels[0], sample, sample->took_ms))
-		levels[0]->settled_at = 0;
 	const struct usual_kind *mature = usual_mature_level(levels);
 	bool is_odd = usual_is_odd(mature, sample);
 	/* A service may not have shown its long polls in its first minute. */
-	float tolerated = 1 / (float)(usual->any.n_answers < WATCH_S ? SLOW_FACTOR : USUAL_RECENT);
+	float tolerated =
+		1 / (float)(usual->any.n_answers < YOUNG_ANSWERS ? SLOW_FACTOR : USUAL_RECENT);
 	bool is_judged = usual_had_stalled(usual, sample);
 	bool is_unusual = !is_judged && usual_finds_unusual(levels, sample, second);
 

@@ -33,6 +33,7 @@ enum rescue_part {
 };
 enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8, IS_HTTP3 = 16, IS_FILL = 32 };
 enum { IS_PRIMARY_READ = 64, IS_PRIMARY_WRITE = 128 };
+enum { IS_EXPERIMENT = 1 }; /* in a second byte, which may be missing */
 
 /* The address of a Unix socket means nothing on another host. */
 static struct span rescue_addr_format(const struct addr *addr, char *text)
@@ -72,8 +73,9 @@ struct span rescue_header_write(const struct rescue_header *header, struct arena
 				       (header->need == PRIMARY_NEED_READ ? IS_PRIMARY_READ : 0) |
 				       (header->need == PRIMARY_NEED_WRITE ? IS_PRIMARY_WRITE : 0) |
 				       (header->version_minor ? IS_MINOR_1 : 0));
+	const uint8_t both[] = { bits, IS_EXPERIMENT };
 	const struct span parts[N_PARTS] = {
-		[PART_BITS] = span_of(&bits, 1),
+		[PART_BITS] = span_of(both, header->is_experiment ? 2 : 1),
 		[PART_SERVICE] = header->service,
 		[PART_GUARDS] = header->guards,
 		[PART_SERVER_NAME] = conn->server_name,
@@ -161,6 +163,7 @@ bool rescue_header_read(struct span text, struct arena *arena, struct rescue_hea
 				 : bits & IS_HTTP2 ? 2
 						   : 1,
 		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
+		.is_experiment = parts[PART_BITS].len > 1 && parts[PART_BITS].at[1] & IS_EXPERIMENT,
 		.is_fill = bits & IS_FILL,
 		.need = bits & IS_PRIMARY_WRITE  ? PRIMARY_NEED_WRITE
 			: bits & IS_PRIMARY_READ ? PRIMARY_NEED_READ

@@ -23,7 +23,8 @@ struct rescue_header {
 	struct request_identity identity;
 	uint8_t version_major, version_minor; /* the client's HTTP version */
 	enum primary_need need;
-	bool is_fill; /* for the sender's cache: edge/share/share_header.h */
+	bool is_experiment; /* such requests fail at the sender */
+	bool is_fill;       /* for the sender's cache: edge/share/share_header.h */
 };
 
 /* Allocates from the arena. Returns an empty span if that is full or the value is too long. */

@@ -343,6 +343,13 @@ static bool own_region_is_drained(const struct rescue_targets *targets, size_t s
 	return targets->rows[service] && targets->rows[service]->is_drained;
 }
 
+bool rescue_targets_is_out_for_errors(const struct rescue_targets *targets, size_t service)
+{
+	const struct rescue_row *row = targets->rows[service];
+
+	return row && (row->is_ejected || row->forward);
+}
+
 bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t service)
 {
 	return (targets->snap && targets->snap->source.is_drained) ||
@@ -355,7 +362,7 @@ bool rescue_targets_serves_hits(const struct rescue_targets *targets, size_t ser
 		return false;
 	return !targets->snap->source.has_bad_content &&
 	       !rescue_targets_is_passive(targets, service) &&
-	       !rescue_targets_forward(targets, service);
+	       !rescue_targets_is_out_for_errors(targets, service);
 }
 
 bool rescue_targets_shares_hits(const struct rescue_targets *targets, size_t service)
@@ -377,13 +384,19 @@ uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t serv
 	return budget_excess(targets->setup.budget, service);
 }
 
-uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t service)
+/* A standby must get no request while it is passive. */
+bool rescue_targets_may_repeat(const struct rescue_targets *targets, size_t service)
 {
 	const struct rescue_row *row = targets->rows[service];
 
-	if (!row)
-		return 0;
-	return row->is_ejected ? RESCUE_FORWARD_ALL : row->forward;
+	if (!row || !targets->setup.config->service_confs[service].error_steering)
+		return false;
+	return !rescue_row_is_active(row) && !rescue_row_is_passive(row);
+}
+
+bool rescue_targets_may_forward(const struct rescue_targets *targets, size_t service)
+{
+	return rescue_targets_may_repeat(targets, service) && !targets->rows[service]->keeps_all;
 }
 
 bool rescue_targets_allow_host(const struct rescue_targets *targets, size_t service,
@@ -486,7 +499,7 @@ bool rescue_targets_accepts(const struct rescue_targets *targets, size_t service
 	if (rescue_targets_is_passive(targets, service))
 		return !targets->snap->source.is_drained;
 	return !rescue_targets_is_drained(targets, service) &&
-	       !rescue_targets_forward(targets, service);
+	       !rescue_targets_is_out_for_errors(targets, service);
 }
 
 bool rescue_targets_take_token(struct rescue_targets *targets, size_t service)

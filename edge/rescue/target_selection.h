@@ -76,8 +76,11 @@ bool rescue_targets_shares_hits(const struct rescue_targets *targets, size_t ser
 bool rescue_targets_is_passive(const struct rescue_targets *targets, size_t service);
 uint32_t rescue_targets_excess(const struct rescue_targets *targets,
 			       size_t service); /* as budget_excess() */
-uint32_t rescue_targets_forward(const struct rescue_targets *targets,
-				size_t service); /* as rescue_row.forward */
+/* The edge or its region is out of DNS, because the service's requests fail. */
+bool rescue_targets_is_out_for_errors(const struct rescue_targets *targets, size_t service);
+/* Whether failed requests may be tried in another region, and whether whole kinds may follow. */
+bool rescue_targets_may_repeat(const struct rescue_targets *targets, size_t service);
+bool rescue_targets_may_forward(const struct rescue_targets *targets, size_t service);
 
 /* False if the steered name of the request's host excludes the region, or that is not known. */
 bool rescue_targets_allow_host(const struct rescue_targets *targets, size_t service,
@@ -109,7 +112,7 @@ bool rescue_targets_has_primary(const struct rescue_targets *targets);
 /* ---- receiving ---- */
 
 bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer);
-/* False if this edge forwards the service's requests itself. */
+/* False if this edge is drained, or out of DNS for the service's failed requests. */
 bool rescue_targets_accepts(const struct rescue_targets *targets, size_t service);
 /* Returns true, and takes a token, if the budget allows one more rescued request. */
 bool rescue_targets_take_token(struct rescue_targets *targets, size_t service);

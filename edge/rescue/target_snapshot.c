@@ -60,6 +60,18 @@ static void mark_ejected_rows(struct target_snapshot *snap, const struct member_
 	}
 }
 
+static void mark_kept_rows(struct target_snapshot *snap)
+{
+	struct rescue_row *rows = snap->routes.rows;
+	bool keeps_every_service = target_snapshot_row(snap, RESCUE_KEEP_PREFIX) != NULL;
+	char name[sizeof(RESCUE_KEEP_PREFIX) + VIEW_NAME_MAX];
+
+	for (size_t i = 0; i < snap->routes.n_rows; i++) {
+		snprintf(name, sizeof(name), RESCUE_KEEP_PREFIX "%s", rows[i].service);
+		rows[i].keeps_all = keeps_every_service || target_snapshot_row(snap, name);
+	}
+}
+
 struct target_snapshot *target_snapshot_new(const struct target_source *source,
 					    const struct member_id *self, const char *region)
 {
@@ -99,6 +111,7 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 		qsort(snap->routes.rows, snap->routes.n_rows, sizeof(struct rescue_row),
 		      compare_rows_by_service);
 	mark_ejected_rows(snap, self);
+	mark_kept_rows(snap);
 	return snap;
 }
 

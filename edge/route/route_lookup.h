@@ -42,6 +42,7 @@ struct route_proxy_conf {
 	const char **upgrade; /* allowed protocols; unset: "websocket" */
 	size_t n_upgrade;
 	bool upgrade_set;
+	bool repeat;
 	uint64_t buffer_request_bytes;  /* 0: the request body is streamed */
 	uint64_t buffer_response_bytes; /* buffered for a slow client; 0: none */
 };

@@ -285,6 +285,6 @@ bool owners_may_serve(const struct owners *owners, size_t service, const struct 
 		return strcmp(peer->region, owners->setup.ctx->region) == 0;
 	return !rescue_targets_is_drained(targets, service) &&
 	       !rescue_targets_is_passive(targets, service) &&
-	       rescue_targets_forward(targets, service) < RESCUE_FORWARD_ALL &&
+	       !rescue_targets_is_out_for_errors(targets, service) &&
 	       owners_share_with(owners, service, peer->region);
 }

@@ -165,8 +165,10 @@ static void track_failing_edges(struct ejections *ejections, const struct ejecti
 {
 	for (size_t i = 0; i < site->report->n_rows; i++) {
 		const struct error_counts *row = &site->report->rows[i];
+		const struct evidence its = { .window.counts = *row };
 
-		if (error_counts_ask(row) && find_serving_edge(site, row->edge))
+		if (evidence_still_fails(&its, site->input.conf) &&
+		    find_serving_edge(site, row->edge))
 			(void)ejection_find(ejections, site->service, row->edge, true);
 	}
 }
@@ -176,8 +178,7 @@ static void measure_edge(struct ejection *ejection, const struct ejection_site *
 {
 	const struct evidence_step step = { site->input.conf, site->input.elapsed_ms };
 	const struct error_counts *row = find_edge_row(site, ejection->edge);
-	struct evidence_window window = { .is_measured = true,
-					  .lacks_groups = site->report->lacks_groups };
+	struct evidence_window window = { .is_measured = true };
 	double load_rps = view_service_load(edge, view_service_by_name(edge, site->service_name));
 
 	if (ejection->region == NO_REGION) {
@@ -190,10 +191,7 @@ static void measure_edge(struct ejection *ejection, const struct ejection_site *
 		load_rps *= failback_share(&ejection->limit.failback) / (double)ALL_PERMILLE;
 	if (row)
 		window.counts = *row;
-	evidence_window_fill(&window, row ? 0 : load_rps,
-			     failback_share(&ejection->limit.failback)
-				     ? fmin(site->sampled_rps, ERROR_SAMPLES_PER_S)
-				     : 0);
+	evidence_window_fill(&window, row ? 0 : load_rps, ERROR_SAMPLES_PER_S);
 	evidence_add(&ejection->evidence, &window, error_limit_is_set(&ejection->limit), &step);
 }
 
@@ -245,8 +243,7 @@ static struct evidence_window sum_edges(const struct ejection_site *site,
 					const struct site_ejections *own,
 					const struct ejection *self)
 {
-	struct evidence_window sum = { .is_measured = true,
-				       .lacks_groups = site->report->lacks_groups };
+	struct evidence_window sum = { .is_measured = true };
 	bool is_left_out[ERROR_MAX_SERVICES] = { false };
 	double unlisted_rps = site->load_rps;
 
@@ -280,7 +277,7 @@ static size_t count_edges(const struct site_ejections *own, bool only_confirmed)
 	return n;
 }
 
-/* Moving clients within a region costs little. So for one edge, the ejection itself is the trial if
+/* Moving clients within a region costs little. So for one edge, the ejection is the comparison if
  * most requests fail, the other edges are idle, or it may be keeping its region out. Returns true
  * if the edge may still be ejected later. */
 static bool judge_edge(struct ejection *ejection, const struct ejection_site *site,
@@ -295,9 +292,9 @@ static bool judge_edge(struct ejection *ejection, const struct ejection_site *si
 	input.evidence = &ejection->evidence;
 	input.verdict = verdict_of(input.evidence, input.conf);
 	if (count_edges(own, true) > 1)
-		input.trial = TRIAL_NONE;
+		input.may_guess = false;
 	else if (100 * input.verdict.ratio > MOST_PCT || !peers.counts.all.requests)
-		input.trial = TRIAL_ALL_CLIENTS;
+		input.may_guess = true;
 	input.may_cut &= is_minority && is_ejectable(site, ejection->edge);
 	error_limit_update(&ejection->limit, &input);
 	return input.may_cut && !mono_before(input.now, ejection->limit.futile.retry_at);

@@ -8,6 +8,7 @@
 
 #include <math.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
@@ -30,6 +31,8 @@ struct error_evidence error_limit_evidence(const struct evidence *evidence,
 		.n_networks = (uint32_t)__builtin_popcountll(counts->failed_networks),
 		.n_slow = counts->n_slow,
 		.n_refused = counts->n_refused,
+		.n_forwarded = counts->n_forwarded,
+		.n_proven = counts->n_proven,
 		.comparison = verdict->comparison,
 		.own_permille = is_compared ? (int32_t)lround(ALL_PERMILLE * verdict->ratio) : -1,
 		.others_permille =
@@ -76,22 +79,14 @@ static double window_ratio(const struct evidence *evidence)
 	return count.failures / (double)(count.requests + REPEAT_FAILURES);
 }
 
-/* The load that reaches its origins: rescue forwards what arrives well above its share. */
-static double origin_rps(const struct error_limit *limit, const struct evidence *evidence)
-{
-	double share_rps = limit->usual_rps * failback_share(&limit->failback) / ALL_PERMILLE;
-
-	return fmin(evidence->window.load_rps, share_rps * 100 / HEADROOM_PCT);
-}
-
 /* The share that would end the failures if they were an overload. 0: most requests fail, or they go
  * on below a load that was served. A very low load cannot be measured, and counts as that. */
 static unsigned share_to_keep(const struct error_limit *limit, double load_rps, double ratio)
 {
 	double share = failback_share(&limit->failback);
-	bool is_served = (100 + SURGE_PCT) * load_rps < 100 * limit->served_rps ||
-			 (error_limit_is_set(limit) &&
-			  limit->usual_rps * ERROR_WINDOW_S < 2 * CONFIRM_FAILURES);
+	bool is_served =
+		(100 + SURGE_PCT) * load_rps < 100 * limit->served_rps ||
+		(error_limit_is_set(limit) && limit->usual_rps * ERROR_WINDOW_S < CERTAIN_FAILURES);
 
 	if (fmax(ratio, failure_share(limit->returned)) > MOST || limit->phase == LIMIT_UNPROVEN ||
 	    (is_served && failure_share(limit->returned) > MOST * limit->ratio))
@@ -115,23 +110,28 @@ static int64_t wait_after_return(const struct error_limit *limit,
 static void cut_share(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
-	double ratio = window_ratio(evidence), load_rps = origin_rps(limit, evidence);
+	double ratio = window_ratio(evidence), load_rps = evidence->window.load_rps;
 
 	if (!error_limit_is_set(limit)) {
 		limit->first_cut_at = input->now;
 		load_rps = limit->usual_rps = fmax(evidence->usual_rps, evidence->window.load_rps);
 		limit->ratio = fmax(ratio, failure_share(evidence->all));
 		limit->evidence = error_limit_evidence(evidence, &input->verdict);
-		ratio = fmax(ratio, input->verdict.ratio);
+		limit->failed_rps = limit->ratio * evidence->window.load_rps;
+		limit->peers_failed_rps = evidence->peers_peak_rps;
+		ratio = limit->ratio;
 	}
 	unsigned share = share_to_keep(limit, load_rps, ratio);
 
+	/* An overload shows as slowness or 503 at first. */
+	if (RULE(overload_symptoms) && !error_limit_is_set(limit) &&
+	    !evidence_is_strained(evidence))
+		share = 0;
 	limit->served_rps = load_rps * (1 - ratio);
 	limit->wait_ms = wait_after_return(limit, input);
 	limit->returned = (struct attempts){ 0 };
 	limit->returned_failures = 0;
 	limit->cause = share ? CAUSE_OVERLOAD : CAUSE_FAULT;
-	limit->trial_permille = limit->trial_shed = 0;
 	limit->phase = LIMIT_LEAVING;
 	limit->since = input->now;
 	failback_fail(&limit->failback, share, 0, input->now);
@@ -168,84 +168,46 @@ static bool waits_after_futile_move(const struct error_limit *limit,
 		ratio <= fmin(2 * before, (1 + before) / 2));
 }
 
-/* ---- trials ---- */
-
-/* It starts with the share that brings a few failing requests to the peers in one step. It never
- * moves many more clients than fail, and a kind of request needs only a few. */
-static void continue_trial(struct error_limit *limit, const struct error_limit_input *input)
+/* Returns true if the peers now have most of the failures that the move has saved here. */
+static bool failures_have_followed(struct error_limit *limit, const struct error_limit_input *input)
 {
-	int64_t dns_ms = phase_ms(limit, input) -
-			 (input->trial == TRIAL_BY_RESCUE ? TRIAL_STEP_S * MS_PER_S : 0);
-	int64_t n_steps =
-		dns_ms / (MS_PER_S * MAX((int64_t)input->ttl_s / 2, (int64_t)TRIAL_STEP_S));
-	double ratio = failure_share(input->evidence->all), least = TRIAL_MIN_PCT / 100.0;
-	double share =
-		fmax(least, CONFIRM_FAILURES / fmax(ratio * limit->usual_rps * TRIAL_STEP_S, 1));
+	const struct evidence *evidence = input->evidence;
+	double elapsed_s = (double)input->elapsed_ms / MS_PER_S,
+	       kept = exp(-elapsed_s / EVIDENCE_S);
 
-	if (dns_ms >= 0)
-		share = least * exp2((double)n_steps);
-	if (dns_ms >= 0 && (input->verdict.comparison != COMPARISON_NEW_CLIENTS ||
-			    2 * failure_share(input->evidence->suspects) < 1))
-		share = fmin(share, 2 * least);
-	share = fmin(share, fmin(2 * ratio + least, 1));
-	limit->trial_permille = MAX(limit->trial_permille, (uint16_t)(share * ALL_PERMILLE));
-	if (dns_ms >= 0)
-		limit->trial_shed = MAX(limit->trial_shed, (uint16_t)((int)(share * 100) * 10));
+	limit->saved = limit->saved * kept + (limit->failed_rps - evidence->failed_rps) * elapsed_s;
+	limit->followed = limit->followed * kept +
+			  (evidence->peers_failed_rps - limit->peers_failed_rps) * elapsed_s;
+	return RULE(undo_if_failures_follow) && limit->saved >= CERTAIN_FAILURES &&
+	       limit->followed >= fmax(MOST * limit->saved, limit->peers_failed_rps * EVIDENCE_S);
 }
 
-/* Failures that subside because the trial has taken load away, and appear nowhere else, were an
- * overload. */
-static void judge_trial(struct error_limit *limit, const struct error_limit_input *input)
-{
-	const struct verdict *verdict = &input->verdict;
-	double ratio = failure_share(input->evidence->all);
+/* ---- the first cut ---- */
 
-	continue_trial(limit, input);
-	if (verdict->clients_fail_there || verdict->comparison == COMPARISON_NO_BETTER) {
-		end_futile_move(limit, input);
-	} else if (phase_ms(limit, input) >=
-		   2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S) {
-		end_futile_move(limit, input);
-		limit->futile.ratio = 0; /* it has refuted no later comparison */
-	} else if (input->may_cut && !input->peers_fail &&
-		   phase_ms(limit, input) >= TRIAL_STEP_S * MS_PER_S &&
-		   limit->trial_permille > ALL_PERMILLE * ratio &&
-		   BETTER_FACTOR * window_ratio(input->evidence) < ratio) {
-		cut_share(limit, input);
-	}
+static bool move_is_due(const struct error_limit *limit, const struct error_limit_input *input)
+{
+	const struct evidence *evidence = input->evidence;
+	const struct error_ratio now = evidence->window.counts.all;
+
+	if (!input->may_cut || !evidence->is_confirmed ||
+	    !evidence_still_fails(evidence, input->conf))
+		return false;
+	if (RULE(wait_after_futile_move) && waits_after_futile_move(limit, input))
+		return false;
+	/* A failure that is ending still fills a part of the window. */
+	if (RULE(ending_burst) && now.failures < MOST * now.requests * failure_share(evidence->all))
+		return false;
+	if (input->verdict.comparison == COMPARISON_UNKNOWN)
+		return input->may_guess && evidence->score >= CERTAIN_FAILURES;
+	return input->verdict.comparison == COMPARISON_BETTER;
 }
 
 static void judge_calm_target(struct error_limit *limit, const struct error_limit_input *input)
 {
-	const struct evidence *evidence = input->evidence;
-	enum comparison comparison = input->verdict.comparison;
-	bool is_due = evidence->is_confirmed && evidence_still_fails(evidence, input->conf, true) &&
-		      input->may_cut && !waits_after_futile_move(limit, input);
-	bool is_own_trial = comparison == COMPARISON_NEW_KINDS &&
-			    input->trial == TRIAL_ALL_CLIENTS &&
-			    evidence->score >= 2 * CONFIRM_FAILURES;
-	const struct error_ratio now = evidence->window.counts.all;
-
-	/* A failure that is ending still fills a part of the window. */
-	is_due &= now.failures >= MOST * now.requests * failure_share(evidence->all);
-	/* One network is a weaker witness, so its failures must fill the whole comparison. */
-	is_due &= !input->verdict.is_one_network || evidence->failing_ms >= EVIDENCE_S * MS_PER_S;
-	if (!evidence_is_open(evidence)) {
-		limit_end(limit);
+	if (!evidence_is_open(input->evidence))
 		limit->futile.ratio = 0;
-	} else if (is_due && (comparison == COMPARISON_BETTER ||
-			      (is_own_trial && limit->phase == LIMIT_NONE))) {
+	else if (move_is_due(limit, input))
 		cut_share(limit, input);
-	} else if (limit->phase == LIMIT_TRYING) {
-		judge_trial(limit, input);
-	} else if (is_due &&
-		   (comparison == COMPARISON_NEW_KINDS || comparison == COMPARISON_NEW_CLIENTS) &&
-		   (input->trial == TRIAL_BY_RESCUE || input->trial == TRIAL_BY_DNS)) {
-		limit->phase = LIMIT_TRYING;
-		limit->since = input->now;
-		limit->usual_rps = fmax(evidence->usual_rps, evidence->window.load_rps);
-		continue_trial(limit, input);
-	}
 }
 
 /* ---- the return ---- */
@@ -257,7 +219,7 @@ static bool target_relapses(const struct error_limit *limit, const struct error_
 	double needed = limit->phase == LIMIT_UNPROVEN ? fmin(0.5 / limit->ratio, CONFIRM_FAILURES)
 						       : REPEAT_FAILURES;
 
-	return evidence->score >= needed && evidence_still_fails(evidence, input->conf, true) &&
+	return evidence->score >= needed && evidence_still_fails(evidence, input->conf) &&
 	       input->verdict.comparison != COMPARISON_NO_BETTER &&
 	       input->verdict.comparison != COMPARISON_ONE_NETWORK;
 }
@@ -270,13 +232,13 @@ static bool count_returned(struct error_limit *limit, const struct error_limit_i
 
 	attempts_add(&limit->returned, evidence_counted(evidence), input->elapsed_ms);
 	limit->returned_failures += evidence->failed_rps * elapsed_s;
-	return limit->returned.requests * limit->ratio >= 2 * CONFIRM_FAILURES;
+	return limit->returned.requests * limit->ratio >= CERTAIN_FAILURES;
 }
 
 /* Returns false while it fails. A failure that ends under load was no overload. */
 static bool watch_clients_leave(struct error_limit *limit, const struct error_limit_input *input)
 {
-	if (evidence_still_fails(input->evidence, input->conf, true)) {
+	if (evidence_still_fails(input->evidence, input->conf)) {
 		limit->returned = (struct attempts){ 0 };
 		limit->cause = failback_share(&limit->failback) ? CAUSE_OVERLOAD : CAUSE_FAULT;
 		failback_fail(&limit->failback, failback_share(&limit->failback), 0, input->now);
@@ -286,7 +248,7 @@ static bool watch_clients_leave(struct error_limit *limit, const struct error_li
 
 	if (is_first_cut(limit) &&
 	    (limit->cause == CAUSE_FAULT ? is_proven
-					 : origin_rps(limit, input->evidence) >
+					 : input->evidence->window.load_rps >
 						   limit->usual_rps * (1 - limit->ratio / 2)))
 		limit->cause = CAUSE_ENDED;
 	return true;
@@ -299,7 +261,7 @@ static bool watch_clients_return(struct error_limit *limit, const struct error_l
 	    limit->phase == LIMIT_UNPROVEN)
 		limit->phase = LIMIT_WATCHING;
 	if (limit->cause == CAUSE_OVERLOAD && input->evidence->score <= 0 &&
-	    origin_rps(limit, input->evidence) * MOST > limit->served_rps)
+	    input->evidence->window.load_rps * MOST > limit->served_rps)
 		limit->cause = CAUSE_ENDED;
 	if (!target_relapses(limit, input))
 		return true;
@@ -348,7 +310,7 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 	if (!error_limit_is_set(limit))
 		judge_calm_target(limit, input);
 	else if (limit->failback.shed_permille &&
-		 (input->verdict.clients_fail_there || input->verdict.kinds_fail_there))
+		 (failures_have_followed(limit, input) || input->verdict.fails_there_too))
 		end_futile_move(limit, input);
 	else
 		judge_limited_target(limit, input);

@@ -15,9 +15,10 @@ enum { SHARE_UNIT = 50 }; /* thousandths; GTMs with slightly different numbers t
 
 /* The evidence and the comparison behind a decision, for the operator. */
 struct error_evidence {
-	uint32_t requests, failures; /* sampled in one window; 0: unknown */
-	uint32_t n_networks;         /* with failures; at least this many */
-	uint32_t n_slow, n_refused;  /* of the failures */
+	uint32_t requests, failures;    /* sampled in one window; 0: unknown */
+	uint32_t n_networks;            /* with failures; at least this many */
+	uint32_t n_slow, n_refused;     /* of the failures */
+	uint32_t n_forwarded, n_proven; /* as in struct error_counts */
 	enum comparison comparison;
 	int32_t own_permille, others_permille; /* of the compared requests that fail; -1: unknown */
 };
@@ -27,7 +28,6 @@ struct error_evidence error_limit_evidence(const struct evidence *evidence,
 
 enum limit_phase {
 	LIMIT_NONE,
-	LIMIT_TRYING,   /* some requests or networks are elsewhere, for a comparison */
 	LIMIT_LEAVING,  /* resolvers still follow the last cut */
 	LIMIT_UNPROVEN, /* it lost all clients, and too few requests have succeeded since */
 	LIMIT_WATCHING, /* until it has all its clients again */
@@ -36,10 +36,8 @@ enum limit_phase {
 /* One target. Zero-initialized. */
 struct error_limit {
 	enum limit_phase phase;
-	mono_t since; /* the last cut, or the start of the trial */
+	mono_t since; /* the last cut */
 	struct failback failback;
-	uint16_t trial_permille; /* of the requests, or else of the networks */
-	uint16_t trial_shed;     /* of the networks */
 	enum {
 		CAUSE_FAULT,
 		CAUSE_OVERLOAD, /* assumed while a cut leaves it clients */
@@ -52,7 +50,9 @@ struct error_limit {
 	int64_t wait_ms;
 	struct attempts returned; /* sampled since clients left; until then, since a failure */
 	double returned_failures; /* all of them, sampled or not */
-	/* After a move or a trial that did not help: */
+	/* Failures a second before the first cut, and by how many they have changed since. */
+	double failed_rps, peers_failed_rps, saved, followed;
+	/* After a move that did not help: */
 	struct futile_move {
 		mono_t retry_at;
 		int64_t wait_ms;
@@ -60,14 +60,11 @@ struct error_limit {
 	} futile;
 };
 
-enum trial_kind { TRIAL_NONE, TRIAL_BY_RESCUE, TRIAL_BY_DNS, TRIAL_ALL_CLIENTS };
-
 struct error_limit_input {
 	const struct errors_conf *conf;
 	struct evidence *evidence;
 	struct verdict verdict;
-	enum trial_kind trial;
-	bool peers_fail;
+	bool may_guess; /* if nothing is comparable, the move itself is the comparison */
 	bool is_needed; /* clients that were moved overload a region, so the first return is fast */
 	bool may_cut;
 	uint32_t ttl_s;
@@ -83,16 +80,10 @@ static inline int64_t error_limit_settle_ms(uint32_t ttl_s)
 	return ((int64_t)ttl_s + 2L * ERROR_WINDOW_S) * MS_PER_S;
 }
 
-/* The clients that DNS moves away. */
-static inline unsigned error_limit_shed(const struct error_limit *limit)
-{
-	return limit->failback.shed_permille + limit->trial_shed;
-}
-
 /* True if it has lost clients by a verdict, or may again at the first failures. */
 static inline bool error_limit_is_set(const struct error_limit *limit)
 {
-	return limit->phase > LIMIT_TRYING;
+	return limit->phase != LIMIT_NONE;
 }
 
 /* Takes note of another GTM's share, or of this GTM's before its restart. A GTM that `is_new`

@@ -12,6 +12,7 @@
 static const struct {
 	const char *name, *reason;
 } states[] = {
+	[ERRORS_FORWARDED] = { "forwarded", "`meridianctl status` names these requests" },
 	[ERRORS_FEW] = { "below-threshold", "too few requests fail, or not for long enough" },
 	[ERRORS_ONE_NETWORK] = { "one-network",
 				 "the failures come from only a few client networks" },
@@ -22,7 +23,6 @@ static const struct {
 				"no other region is known to serve them better" },
 	[ERRORS_OVER_CAPACITY] = { "over-capacity",
 				   "it is over its capacity, and spillover relieves it" },
-	[ERRORS_TRYING] = { "trying", NULL },
 	[ERRORS_LIMITED] = { "limited", NULL },
 	[ERRORS_RETURNING] = { "returning", NULL },
 };
@@ -30,10 +30,9 @@ static const struct {
 static const struct {
 	const char *name, *text;
 } comparisons[] = {
-	[COMPARISON_NO_BETTER] = { "no-better", "the same requests do no better" },
-	[COMPARISON_BETTER] = { "better", "the same requests do better" },
-	[COMPARISON_NEW_KINDS] = { "not-comparable", "nothing is comparable" },
-	[COMPARISON_NEW_CLIENTS] = { "not-comparable", "these clients have no requests" },
+	[COMPARISON_NO_BETTER] = { "no-better", "requests do no better" },
+	[COMPARISON_BETTER] = { "better", "requests do better" },
+	[COMPARISON_UNKNOWN] = { "not-comparable", "nothing is comparable" },
 	[COMPARISON_ONE_NETWORK] = { "not-comparable", "these clients have no requests" },
 };
 
@@ -46,6 +45,14 @@ static void format_error_evidence(const struct error_evidence *evidence, const c
 		snprintf(text, max,
 			 "requests failed or were slow, as seen by another GTM or before this GTM "
 			 "started");
+		return;
+	}
+	if (evidence->n_forwarded > evidence->failures - evidence->n_proven) {
+		snprintf(text, max,
+			 "%.0f%% of requests fail at its origins, and are repeated or forwarded "
+			 "(%u of %u sampled in %d s); they do better in other regions",
+			 100.0 * evidence->n_forwarded / evidence->requests, evidence->n_forwarded,
+			 evidence->requests, ERROR_WINDOW_S);
 		return;
 	}
 	if (evidence->n_refused)
@@ -75,12 +82,9 @@ const char *error_status_text(const struct error_status *status, char text[ERROR
 			 "not help";
 	if (reason)
 		snprintf(text, ERROR_TEXT_MAX, "%s; no client is moved: %s", numbers, reason);
-	else if (status->state == ERRORS_TRYING && !status->shed_permille)
-		snprintf(text, ERROR_TEXT_MAX, "%s; a trial forwards some requests", numbers);
 	else
 		snprintf(text, ERROR_TEXT_MAX, "%s; %s %d%% of its clients%s", numbers,
 			 status->state == ERRORS_RETURNING ? "returning in steps, now at"
-			 : status->state == ERRORS_TRYING  ? "during a trial, it keeps"
 							   : "it keeps",
 			 (ALL_PERMILLE - status->shed_permille) / 10,
 			 status->peers_are_full ? ", because the other regions are full"
@@ -96,20 +100,21 @@ json_t *error_status_to_json(const struct error_status *status)
 
 	if (status->state == ERRORS_NONE)
 		return NULL;
-	return json_pack(
-		"{s:s, s:i, s:I, s:I, s:I, s:i, s:s, s:o}", "state", states[status->state].name,
-		"keeps_pct", (ALL_PERMILLE - status->shed_permille) / 10, "requests",
-		(json_int_t)evidence->requests, "failures", (json_int_t)evidence->failures, "slow",
-		(json_int_t)evidence->n_slow, "networks", (int)evidence->n_networks, "comparison",
-		comparisons[evidence->comparison].name, "other_regions_pct",
-		evidence->others_permille < 0 ? json_null()
-					      : json_real(evidence->others_permille / 10.0));
+	return json_pack("{s:s, s:i, s:I, s:I, s:I, s:I, s:i, s:s, s:o}", "state",
+			 states[status->state].name, "keeps_pct",
+			 (ALL_PERMILLE - status->shed_permille) / 10, "requests",
+			 (json_int_t)evidence->requests, "failures", (json_int_t)evidence->failures,
+			 "slow", (json_int_t)evidence->n_slow, "forwarded",
+			 (json_int_t)evidence->n_forwarded, "networks", (int)evidence->n_networks,
+			 "comparison", comparisons[evidence->comparison].name, "other_regions_pct",
+			 evidence->others_permille < 0
+				 ? json_null()
+				 : json_real(evidence->others_permille / 10.0));
 }
 
 bool error_status_is_unrelieved(const struct error_status *status)
 {
-	return status->state >= ERRORS_ONE_PATH && status->state != ERRORS_TRYING &&
-	       !status->shed_permille;
+	return status->state >= ERRORS_ONE_PATH && !status->shed_permille;
 }
 
 bool error_status_is_critical(const struct error_status *status)

@@ -12,13 +12,13 @@
 enum error_state {
 	ERRORS_NONE,
 	/* Requests fail, and no client is moved: */
+	ERRORS_FORWARDED, /* the edges send them to other regions, which serve them */
 	ERRORS_FEW,
 	ERRORS_ONE_NETWORK,
 	ERRORS_ONE_PATH, /* as the next, for one kind of request */
 	ERRORS_EVERYWHERE,
 	ERRORS_OVER_CAPACITY,
 	/* Clients are moved: */
-	ERRORS_TRYING,
 	ERRORS_LIMITED,
 	ERRORS_RETURNING,
 };

@@ -8,6 +8,7 @@
 
 #include <math.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
@@ -16,7 +17,7 @@ enum { ADOPT_MS = 10 * MS_PER_S }; /* for the other GTMs' records to arrive */
 
 /* The edges of one region that report failures. In a large region, one has the total. */
 struct region_reports {
-	bool is_present, is_truncated, lacks_groups;
+	bool is_present, is_truncated;
 	size_t n;
 	const struct view_member *edges[4 * ERROR_MAX_EDGES];
 };
@@ -27,52 +28,6 @@ struct errors_step {
 	mono_t now;
 	int64_t elapsed_ms;
 };
-
-/* ---- following the leader ---- */
-
-static bool region_can_rescue(const struct edge_set *edges)
-{
-	for (size_t i = 0; i < edges->n; i++) {
-		if (edges->edges[i]->rescue_addr.len)
-			return true;
-	}
-	return false;
-}
-
-static uint16_t recent_leader_shed(const struct planner_site *site, mono_t now)
-{
-	return mono_diff_ms(now, site->leader_at) < ERROR_WINDOW_S * MS_PER_S ? site->leader_shed
-									      : 0;
-}
-
-void planner_follow_leader(struct planner *planner, struct planner_site *site,
-			   uint32_t shed_permille, mono_t now)
-{
-	if (shed_permille > ALL_PERMILLE)
-		return;
-	planner->activates_all |= shed_permille > recent_leader_shed(site, now);
-	site->leader_shed = (uint16_t)shed_permille;
-	site->leader_at = now;
-}
-
-/* Edges forward the share that the leader has moved, so its failures cannot show here. This GTM
- * keeps no state about such a move, and does not gossip it, so it ends with the leader's. */
-static uint16_t shed_to_follow(const struct errors_step *step,
-			       const struct planner_service *service, size_t region)
-{
-	uint16_t shed = recent_leader_shed(service->sites[region], step->now);
-
-	if (step->planner->partition.is_cut_off)
-		return service->sites[region]->followed_shed;
-	if (!shed || service->conf->is_active_passive)
-		return 0;
-	return region_can_rescue(step->planner->edges[region]) ? shed : 0;
-}
-
-static bool site_has_lost_clients(const struct planner_site *site)
-{
-	return site->errors.failback.shed_permille || site->followed_shed;
-}
 
 /* With all its clients. */
 static double site_usual_rps(const struct planner_site *site)
@@ -111,8 +66,7 @@ static struct error_limit_input site_limit_input(const struct errors_step *step,
 	return (struct error_limit_input){
 		.conf = &step->planner->conf->rules->errors,
 		.may_cut = !is_over_capacity(step->planner, service, region),
-		.trial = error_limit_is_set(&service->sites[region]->errors) ? TRIAL_ALL_CLIENTS
-									     : TRIAL_NONE,
+		.may_guess = error_limit_is_set(&service->sites[region]->errors),
 		.is_needed = service->is_overloaded,
 		.ttl_s = service->conf->lead->ttl_s,
 		.now = step->now,
@@ -125,65 +79,50 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 			       size_t region, struct error_limit_input *input)
 {
 	const struct evidence_step counting = { input->conf, step->elapsed_ms };
-	const struct error_limit *limit = &service->sites[region]->errors;
 	bool any_works = false, any_fails = false;
-	double peers_rps = 0;
 
 	EACH_REGION (i, service->known & ~region_bit(region)) {
 		const struct planner_site *peer = service->sites[i];
 		const struct evidence *its = &peer->evidence;
 		bool fails = its->is_confirmed &&
 			     its->window.load_rps > 0; /* idle, it may have recovered */
-		bool is_working = !fails && !site_has_lost_clients(peer);
+		bool is_working = !fails && !peer->errors.failback.shed_permille;
 
 		if (!site_is_up(service, i) || !its->window.is_measured)
 			continue;
 		evidence_add_peer(input->evidence, &its->window, is_working, &counting);
 		any_works |= is_working;
-		peers_rps += its->window.load_rps + its->usual_rps;
 		any_fails |= fails;
 	}
-	input->peers_fail = any_fails;
 	input->verdict = verdict_of(input->evidence, input->conf);
+	if (RULE(proven_by_forwarding) && input->verdict.is_proven)
+		input->verdict.comparison = COMPARISON_BETTER;
 	/* Peers that are full themselves are better only than a region that serves little. */
 	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
-	if (!any_works)
-		input->trial = TRIAL_NONE;
-	else if (service->conf->is_active_passive ||
-		 (peers_rps * TRIAL_STEP_S < CONFIRM_FAILURES &&
-		  (!input->verdict.is_confined ||
-		   100 * input->evidence->failed_rps >
-			   MOST_PCT * input->evidence->window.load_rps)))
-		input->trial = any_fails ? TRIAL_NONE : TRIAL_ALL_CLIENTS;
-	else
-		input->trial = region_can_rescue(step->planner->edges[region]) ? TRIAL_BY_RESCUE
-									       : TRIAL_BY_DNS;
+	input->may_guess = RULE(guess_for_idle_peers) && any_works && !any_fails;
 	/* One client must not be able to empty a region on no evidence. */
-	if (input->trial == TRIAL_ALL_CLIENTS && input->verdict.is_one_network &&
-	    input->verdict.comparison == COMPARISON_NEW_KINDS && !error_limit_is_set(limit))
+	if (input->verdict.is_one_network && input->verdict.comparison == COMPARISON_UNKNOWN &&
+	    !error_limit_is_set(&service->sites[region]->errors))
 		input->verdict.comparison = COMPARISON_ONE_NETWORK;
 }
 
-static enum error_state error_state_of(const struct error_limit *limit,
-				       const struct error_limit_input *input, bool is_over_capacity,
+static enum error_state error_state_of(const struct error_limit_input *input, bool is_over_capacity,
 				       bool awaits_edges)
 {
 	const struct error_counts *counts = &input->evidence->window.counts;
-	enum comparison comparison = input->verdict.comparison;
 
-	if (limit->phase == LIMIT_TRYING)
-		return ERRORS_TRYING;
+	if (counts->n_forwarded > counts->all.failures - counts->n_proven)
+		return ERRORS_FORWARDED;
 	if (!counts->all.failures)
 		return ERRORS_NONE;
-	if (!input->evidence->is_confirmed ||
-	    !evidence_still_fails(input->evidence, input->conf, true))
+	if (!input->evidence->is_confirmed || !evidence_still_fails(input->evidence, input->conf))
 		return 2 * counts->ignored.failures > counts->all.failures ? ERRORS_ONE_NETWORK
 									   : ERRORS_FEW;
 	if (is_over_capacity)
 		return ERRORS_OVER_CAPACITY;
 	if (awaits_edges)
 		return ERRORS_FEW;
-	if (comparison == COMPARISON_ONE_NETWORK || comparison == COMPARISON_NEW_CLIENTS)
+	if (input->verdict.comparison == COMPARISON_ONE_NETWORK)
 		return ERRORS_ONE_NETWORK;
 	return input->verdict.is_confined ? ERRORS_ONE_PATH : ERRORS_EVERYWHERE;
 }
@@ -205,12 +144,16 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 			   site->errors.phase != LIMIT_UNPROVEN;
 	input.may_cut &= !awaits_ejection;
 	error_limit_update(&site->errors, &input);
-	status->state = error_state_of(&site->errors, &input, is_over_capacity, awaits_ejection);
+	/* Answers that expire soon let the clients leave at once if the suspicion is confirmed. */
+	status->is_on_trial |= RULE(short_ttl_on_suspicion) && site->errors.phase == LIMIT_NONE &&
+			       site->evidence.score >= REPEAT_FAILURES &&
+			       !site->evidence.is_confirmed && !input.verdict.is_proven;
+	status->state = error_state_of(&input, is_over_capacity, awaits_ejection);
 	if (site->errors.failback.shed_permille)
 		status->evidence = site->errors.evidence;
 	else if (status->state == ERRORS_NONE)
 		status->evidence = (struct error_evidence){ 0 };
-	else if (site->evidence.window.counts.all.requests) /* a trial outlasts an empty window */
+	else
 		status->evidence = error_limit_evidence(input.evidence, &input.verdict);
 }
 
@@ -222,7 +165,6 @@ static void collect_service_rows(const struct region_reports *reports, const str
 				 struct error_report *ret_report)
 {
 	ret_report->n_rows = 0;
-	ret_report->lacks_groups = reports->lacks_groups;
 	for (size_t i = 0; i < reports->n; i++) {
 		const struct view_member *edge = reports->edges[i];
 
@@ -279,9 +221,7 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 		.service_name = service->conf->name,
 		.region = (uint8_t)region,
 		.edges = planner->edges[region],
-		.sampled_rps = fmin(site->signals.edges.usage.load_rps *
-					    (1 - site->forward / (double)RESCUE_FORWARD_ALL),
-				    (double)site->signals.edges.n_works * ERROR_SAMPLES_PER_S),
+		.sampled_rps = (double)site->signals.edges.n_works * ERROR_SAMPLES_PER_S,
 		.max_ejected = is_exempt ? 0 : max_ejected_edges(site),
 		.report = &report,
 		.load_rps = site->signals.edges.usage.load_rps,
@@ -292,7 +232,6 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 	struct ejection_result rest = ejection_step(&planner->ejections, &edges);
 
 	apply_ejections(planner, service, region, &rest);
-	site->followed_shed = is_exempt ? 0 : shed_to_follow(step, service, region);
 	if (is_exempt) {
 		site->evidence = (struct evidence){ .usual_rps = site->evidence.usual_rps,
 						    .usual_ms = site->evidence.usual_ms };
@@ -302,8 +241,7 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 	rest.window.is_measured = report.n_rows || (reports->is_present && !reports->is_truncated);
 	if (!rest.window.is_measured)
 		rest.window.counts = (struct error_counts){ 0 };
-	evidence_add(&site->evidence, &rest.window,
-		     error_limit_is_set(&site->errors) || site->followed_shed,
+	evidence_add(&site->evidence, &rest.window, error_limit_is_set(&site->errors),
 		     &(struct evidence_step){ edges.input.conf, step->elapsed_ms });
 	return rest.is_pending;
 }
@@ -315,8 +253,6 @@ static bool peers_shed_clients(const struct planner_service *service, size_t reg
 	EACH_REGION (i, service->known & ~region_bit(region)) {
 		if (service->spill.sites[i]->ceiling_permille < ALL_PERMILLE ||
 		    error_limit_is_set(&service->sites[i]->errors))
-			return true;
-		if (service->sites[i]->followed_shed)
 			return true;
 	}
 	return false;
@@ -346,7 +282,7 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 	if (!is_needed && !its->hosts_ms)
 		its->full_rps = 0;
 	else if (its->is_swamped && its->full_rps <= 0 &&
-		 (its->is_confirmed || its->score >= 2 * CONFIRM_FAILURES))
+		 (its->is_confirmed || its->score >= CERTAIN_FAILURES))
 		its->full_rps = served_rps;
 	else if (its->is_swamped && its->full_rps > 0 && SURGE * served_rps < load_rps)
 		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
@@ -369,8 +305,6 @@ static unsigned shed_that_fits(const struct planner_service *service, size_t reg
 		if (!site_is_up(service, i) || !failback_share(&peer->errors.failback) ||
 		    !finding_works(peer->finding))
 			continue;
-		if (peer->followed_shed == ALL_PERMILLE)
-			continue;
 		if (peer->evidence.full_rps <= 0)
 			return ALL_PERMILLE;
 		any_full = true;
@@ -388,7 +322,7 @@ static unsigned wanted_shed(const struct planner_site *site)
 {
 	if (site->override.is_forced_up)
 		return 0;
-	return MAX(error_limit_shed(&site->errors), (unsigned)site->followed_shed);
+	return site->errors.failback.shed_permille;
 }
 
 /* The factor by which the regions' cuts fit the cap. Capacity is in requests a second if all
@@ -418,26 +352,6 @@ static double fit_to_cap(const struct planner *planner, const struct planner_ser
 				     : rps.shed / fmax(rps.all, 1e-3);
 	double most = planner->conf->rules->errors.max_capacity_pct / 100.0;
 	return shed > most ? most / shed : 1;
-}
-
-/* The share to forward: the traffic that still arrives above the intended load. */
-static uint8_t forward_of(const struct planner_site *site)
-{
-	double share = 1 - site->error_status.shed_permille / (double)ALL_PERMILLE;
-	double meant_rps = share * site_usual_rps(site);
-
-	double load_rps = site->evidence.window.load_rps;
-	double forward = load_rps * HEADROOM_PCT / 100 > meant_rps ? 1 - meant_rps / load_rps : 0;
-
-	if (share <= 0)
-		return RESCUE_FORWARD_ALL;
-	if (site->errors.phase == LIMIT_TRYING && !site->override.is_forced_up)
-		forward = site->errors.trial_shed
-				  ? 0
-				  : site->errors.trial_permille / (double)ALL_PERMILLE;
-	else if (share >= 1)
-		return 0;
-	return (uint8_t)fmin(RESCUE_FORWARD_ALL * forward, RESCUE_FORWARD_ALL - 1);
 }
 
 /* The regions that must stay up: the clients of a geofence have no other region,
@@ -528,7 +442,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		shed = MIN(shed, fits);
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
-		if (site_has_lost_clients(site)) /* also while the GTM is cut off */
+		if (site->errors.failback.shed_permille) /* also while the GTM is cut off */
 			site->error_status.state = state_of_cut(site, shed);
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
@@ -537,9 +451,8 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 			(uint16_t)MIN((unsigned)spill->ceiling_permille, ALL_PERMILLE - shed);
 		if (spill->keeps_own) /* spillover leaves a margin of its own */
 			spill->usage.capacity_rps = SURGE * site->evidence.full_rps;
-		uint8_t forward = forward_of(site);
-		planner->has_new_forward |= forward != site->forward;
-		site->forward = forward;
+		planner->has_new_forward |= (shed == ALL_PERMILLE) != site->is_out_for_errors;
+		site->is_out_for_errors = shed == ALL_PERMILLE;
 		keep_lossy_region(planner, service, i);
 	}
 }
@@ -568,7 +481,6 @@ static void gather_error_reports(const struct planner *planner, const struct vie
 		bool is_full = its->n == ARRAY_LEN(its->edges);
 
 		its->is_present |= edge->errors->is_present;
-		its->lacks_groups |= edge->errors->lacks_groups;
 		its->is_truncated |= edge->errors->is_truncated || is_full;
 		if (edge->errors->n_rows && !is_full)
 			its->edges[its->n++] = edge;

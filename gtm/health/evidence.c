@@ -6,8 +6,8 @@
 #include "gtm/health/evidence.h"
 
 #include <math.h>
-#include <string.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
@@ -22,19 +22,22 @@ void evidence_window_fill(struct evidence_window *window, double unlisted_rps, d
 	counts->all.requests += (uint32_t)(ERROR_WINDOW_S * fmin(unlisted_rps, sampled_rps));
 }
 
-static struct error_ratio ratio_without(struct error_ratio all, struct error_ratio part)
+static struct error_ratio counted_of(const struct error_counts *counts)
 {
-	return (struct error_ratio){ all.requests - part.requests, all.failures - part.failures };
-}
-
-static struct error_ratio ordinary_counts(const struct error_counts *counts)
-{
-	return ratio_without(ratio_without(counts->all, counts->ignored), counts->suspects);
+	return (struct error_ratio){ counts->all.requests - counts->ignored.requests,
+				     counts->all.failures - counts->ignored.failures };
 }
 
 struct error_ratio evidence_counted(const struct evidence *evidence)
 {
-	return ratio_without(evidence->window.counts.all, evidence->window.counts.ignored);
+	return counted_of(&evidence->window.counts);
+}
+
+static double failed_rps(const struct evidence_window *window)
+{
+	const struct error_ratio count = counted_of(&window->counts);
+
+	return window->load_rps * count.failures / fmax(count.requests, 1);
 }
 
 void attempts_add(struct attempts *sum, struct error_ratio count, int64_t elapsed_ms)
@@ -51,107 +54,84 @@ static void attempts_scale(struct attempts *sum, double factor)
 	sum->failures *= factor;
 }
 
-/* ---- the groups ---- */
-
-/* A slot's failures include those of the window, which are not added yet. Otherwise groups that
- * begin to fail together would displace each other, and be compared as part of the rest. */
-static void evidence_take_group(struct evidence *evidence, struct error_group group)
-{
-	struct evidence_group *least = NULL;
-	double fewest = group.count.failures;
-
-	for (size_t i = error_slots_begin(group.key); i < error_slots_end(group.key); i++) {
-		struct evidence_group *slot = &evidence->groups[i];
-		double failures = slot->here.failures +
-				  error_counts_group(&evidence->window.counts, slot->key).failures;
-
-		if (slot->key == group.key)
-			return;
-		if (failures < fewest) {
-			least = slot;
-			fewest = failures;
-		}
-	}
-	if (least)
-		*least = (struct evidence_group){ .key = group.key };
-}
-
-/* Splits a window by the target's groups. */
-static void evidence_split(const struct evidence *evidence, const struct error_counts *counts,
-			   struct error_ratio ret_groups[ERROR_MAX_GROUPS + 1])
-{
-	struct error_ratio rest = ordinary_counts(counts);
-
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
-		uint32_t key = evidence->groups[i].key;
-
-		ret_groups[i] = key ? error_counts_group(counts, key) : (struct error_ratio){ 0 };
-		if (i < ERROR_MAX_KINDS)
-			rest = ratio_without(rest, ret_groups[i]);
-	}
-	ret_groups[EVIDENCE_REST] = rest;
-}
+/* ---- the sums ---- */
 
 /* The target's own counts do not fade while it has few requests, because it may have lost them. */
 static void evidence_decay(struct evidence *evidence, const struct evidence_step *step)
 {
 	double kept = exp(-(double)step->elapsed_ms / (EVIDENCE_S * MS_PER_S));
-	double kept_here =
-		evidence->all.requests > EVIDENCE_S && evidence->window.counts.all.requests ? kept
-											    : 1;
 
-	attempts_scale(&evidence->all, kept_here);
-	attempts_scale(&evidence->suspects, kept_here);
-	for (size_t i = 0; i < ARRAY_LEN(evidence->groups); i++) {
-		attempts_scale(&evidence->groups[i].here, kept_here);
-		for (enum peers peers = 0; peers < N_PEERS; peers++)
-			attempts_scale(&evidence->groups[i].there[peers], kept);
+	for (enum peers peers = 0; peers < N_PEERS; peers++)
+		attempts_scale(&evidence->there[peers], kept);
+	evidence->peers_failed_rps = 0;
+	evidence->period_ms += step->elapsed_ms;
+	if (evidence->period_ms >= EVIDENCE_S * MS_PER_S) {
+		evidence->peers_kinds[1] = evidence->peers_kinds[0];
+		evidence->peers_kinds[0] = 0;
+		evidence->period_ms = 0;
 	}
+	if (evidence->all.requests <= EVIDENCE_REQUESTS || !evidence->window.counts.all.requests)
+		return;
+	attempts_scale(&evidence->all, kept);
+	evidence->futile *= kept;
+	evidence->proven *= kept;
+	evidence->strained *= kept;
 }
 
 static void evidence_count(struct evidence *evidence, const struct evidence_step *step)
 {
 	const struct error_counts *counts = &evidence->window.counts;
-	struct error_ratio split[ERROR_MAX_GROUPS + 1];
+	double weight = (double)step->elapsed_ms / (ERROR_WINDOW_S * MS_PER_S);
 
 	evidence_decay(evidence, step);
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
-		if (counts->groups[i].count.failures)
-			evidence_take_group(evidence, counts->groups[i]);
-	}
-	evidence_split(evidence, counts, split);
-	for (size_t i = 0; i < ARRAY_LEN(split); i++)
-		attempts_add(&evidence->groups[i].here, split[i], step->elapsed_ms);
 	attempts_add(&evidence->all, evidence_counted(evidence), step->elapsed_ms);
-	attempts_add(&evidence->suspects, counts->suspects, step->elapsed_ms);
+	evidence->futile += counts->n_futile * weight;
+	evidence->proven += counts->n_proven * weight;
+	evidence->strained += (counts->n_slow + counts->n_busy) * weight;
+	evidence->networks |= counts->networks;
+	evidence->failed_networks |= counts->failed_networks;
+	evidence->broken_kinds |= counts->broken_kinds;
 }
 
-/* All requests of a peer without groups stand for each kind. */
 void evidence_add_peer(struct evidence *evidence, const struct evidence_window *peer,
 		       bool is_working, const struct evidence_step *step)
 {
-	struct error_ratio split[ERROR_MAX_GROUPS + 1];
+	struct error_ratio count = counted_of(&peer->counts);
 
 	if (!peer->is_measured)
 		return;
-	evidence_split(evidence, &peer->counts, split);
-	for (size_t i = 0; i < ARRAY_LEN(split); i++) {
-		if (peer->lacks_groups && i < ERROR_MAX_KINDS && !split[i].requests)
-			split[i] = split[EVIDENCE_REST];
-		attempts_add(&evidence->groups[i].there[PEERS_ALL], split[i], step->elapsed_ms);
-		if (is_working)
-			attempts_add(&evidence->groups[i].there[PEERS_WORKING], split[i],
-				     step->elapsed_ms);
-	}
+	/* What it forwards fails at its own origins. */
+	count.failures = MIN(count.failures + peer->counts.n_forwarded - peer->counts.n_proven,
+			     count.requests);
+	attempts_add(&evidence->there[PEERS_ALL], count, step->elapsed_ms);
+	if (is_working)
+		attempts_add(&evidence->there[PEERS_WORKING], count, step->elapsed_ms);
+	/* A peer that moved clients overload does not have this target's fault. */
+	if (RULE(overload_is_another_fault) && !evidence_is_strained(evidence) &&
+	    peer->counts.n_slow + peer->counts.n_busy > peer->counts.all.failures / 2)
+		return;
+	evidence->peers_failed_rps += failed_rps(peer);
+	evidence->peers_peak_rps = fmax(evidence->peers_peak_rps, evidence->peers_failed_rps);
+	/* Where nearly everything fails, the kinds are not to blame. */
+	if (100.0 * count.failures <= MOST_PCT * (double)count.requests)
+		evidence->peers_kinds[0] |= peer->counts.broken_kinds;
+}
+
+bool evidence_is_strained(const struct evidence *evidence)
+{
+	return evidence->strained > evidence->all.failures - evidence->strained;
+}
+
+bool evidence_is_proven(const struct evidence *evidence)
+{
+	return evidence->proven > evidence->all.failures - evidence->proven;
 }
 
 /* ---- the score ---- */
 
-bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf,
-			  bool with_suspects)
+bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf)
 {
-	struct error_ratio count = with_suspects ? evidence_counted(evidence)
-						 : ordinary_counts(&evidence->window.counts);
+	struct error_ratio count = evidence_counted(evidence);
 
 	return 100.0 * count.failures > (double)count.requests * conf->threshold_pct;
 }
@@ -165,9 +145,15 @@ void evidence_restart(struct evidence *evidence)
 
 void evidence_close(struct evidence *evidence)
 {
-	evidence_restart(evidence);
-	evidence->all = evidence->suspects = (struct attempts){ 0 };
-	memset(evidence->groups, 0, sizeof(evidence->groups));
+	*evidence = (struct evidence){
+		.window = evidence->window,
+		.failed_rps = evidence->failed_rps,
+		.usual_rps = evidence->usual_rps,
+		.usual_ms = evidence->usual_ms,
+		.full_rps = evidence->full_rps,
+		.hosts_ms = evidence->hosts_ms,
+		.is_swamped = evidence->is_swamped,
+	};
 }
 
 /* A window without failures counts against a confirmed failure as much as the failure predicts. */
@@ -178,29 +164,27 @@ static void evidence_score(struct evidence *evidence, const struct evidence_step
 
 	attempts_add(&now, evidence_counted(evidence), step->elapsed_ms);
 	if (now.failures <= 0 && evidence->score >= REPEAT_FAILURES)
-		allowed = fmax(allowed, failure_share(evidence->all) / 2);
+		allowed = fmax(allowed, failure_share(evidence->all) / BETTER_FACTOR);
 	evidence->failing_ms += evidence->score > 0 ? step->elapsed_ms : 0;
 	evidence->score = fmin(evidence->score + now.failures - now.requests * allowed -
 				       (double)step->elapsed_ms / (WATCH_S * MS_PER_S),
-			       2 * CONFIRM_FAILURES);
+			       CERTAIN_FAILURES);
 	if (evidence->score <= 0)
 		evidence_restart(evidence);
 	evidence->is_confirmed |= evidence->score >= CONFIRM_FAILURES &&
 				  evidence->failing_ms >= CONFIRM_FAILURES_MS &&
-				  evidence_still_fails(evidence, step->conf, true);
+				  evidence_still_fails(evidence, step->conf);
 }
 
 void evidence_add(struct evidence *evidence, const struct evidence_window *window, bool is_limited,
 		  const struct evidence_step *step)
 {
-	const struct error_ratio count = ratio_without(window->counts.all, window->counts.ignored);
-
 	evidence->usual_ms =
 		MIN(evidence->usual_ms + step->elapsed_ms, (int64_t)WATCH_S * MS_PER_S);
 	double weight = (double)step->elapsed_ms / (double)MAX(evidence->usual_ms, 1L);
 
 	evidence->window = *window;
-	evidence->failed_rps = window->load_rps * count.failures / fmax(count.requests, 1);
+	evidence->failed_rps = failed_rps(window);
 	if (!is_limited && evidence->score <= 0 && evidence->full_rps <= 0)
 		evidence->usual_rps += (window->load_rps - evidence->usual_rps) * weight;
 	evidence_score(evidence, step);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * evidence: what the edges' error reports show about one *target*, which is a service in a region
- * or at one edge, and about the same requests at its peers. Pure; one thread at a time.
+ * or at one edge, and about its peers. Pure; one thread at a time.
  */
 #pragma once
 
@@ -22,19 +22,11 @@ void attempts_add(struct attempts *sum, struct error_ratio count, int64_t elapse
 
 enum peers { PEERS_WORKING, PEERS_ALL, N_PEERS };
 
-/* The slots are those of an error report's groups, and then one for all other kinds. */
-enum { EVIDENCE_REST = ERROR_MAX_GROUPS };
-struct evidence_group {
-	uint32_t key;
-	struct attempts here, there[N_PEERS];
-};
-
 /* The last window of a target or a peer. Edges without a row add their load as successes. */
 struct evidence_window {
 	struct error_counts counts;
 	double load_rps;
 	bool is_measured; /* its edges report failures, and this service's would be listed */
-	bool lacks_groups;
 };
 
 struct evidence { /* zero-initialized */
@@ -50,8 +42,12 @@ struct evidence { /* zero-initialized */
 	double score;       /* CUSUM: failures above the threshold */
 	int64_t failing_ms; /* how long it has been above 0 */
 	bool is_confirmed;  /* from enough failures for long enough, until the score is 0 */
-	struct attempts all, suspects;
-	struct evidence_group groups[ERROR_MAX_GROUPS + 1];
+	struct attempts all, there[N_PEERS];
+	double futile, proven, strained; /* of `all.failures`; the last are slow or 503 */
+	uint64_t networks, failed_networks, broken_kinds; /* since the first failure */
+	uint64_t peers_kinds[2]; /* broken there in this period, and in the one before */
+	int64_t period_ms;       /* of that period */
+	double peers_failed_rps, peers_peak_rps; /* in this step; in any */
 };
 
 struct evidence_step {
@@ -78,8 +74,11 @@ static inline bool evidence_is_open(const struct evidence *evidence)
 /* The last window, without the ignored networks. */
 struct error_ratio evidence_counted(const struct evidence *evidence);
 /* True if more than the threshold of those requests failed. */
-bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf,
-			  bool with_suspects);
+bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf);
+/* True if most of the failures look like an overload. */
+bool evidence_is_strained(const struct evidence *evidence);
+/* True if most of the failures are requests that another region has served. */
+bool evidence_is_proven(const struct evidence *evidence);
 /* Forgets the score: it belongs to another share of the clients. */
 void evidence_restart(struct evidence *evidence);
 /* Forgets all failures. */

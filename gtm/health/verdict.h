@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * verdict: judges a target's failed requests by comparing like with like: do the same kinds of
- * request, or the same client networks, do better at its peers? Pure; any thread.
+ * verdict: would a target's clients do better at its peers? The edges' experiments answer that
+ * where there are any, and otherwise one comparison of error rates. Pure; any thread.
  */
 #pragma once
 
@@ -10,20 +10,18 @@
 enum comparison {
 	COMPARISON_NO_BETTER,
 	COMPARISON_BETTER,
-	/* The peers have had too few of the failing requests: */
-	COMPARISON_NEW_KINDS,
-	COMPARISON_NEW_CLIENTS,
-	COMPARISON_ONE_NETWORK, /* which is not worth a trial */
+	COMPARISON_UNKNOWN,     /* the peers have had too few requests */
+	COMPARISON_ONE_NETWORK, /* only one client network fails, and others are served */
 };
 
 struct verdict {
 	enum comparison comparison;
-	double ratio;        /* of failures here, in the requests that decided */
-	double peers_ratio;  /* in the same requests there; negative: they have had none */
-	bool is_confined;    /* one kind of request fails, and the others succeed */
-	bool is_one_network; /* has most of the failures */
-	/* Most of the failures are known to happen at the peers too: */
-	bool kinds_fail_there, clients_fail_there;
+	double ratio;         /* of failures here */
+	double peers_ratio;   /* negative: they have had no requests */
+	bool is_confined;     /* one kind of request fails, and the others succeed */
+	bool is_one_network;  /* has all the failures */
+	bool is_proven;       /* most of the failures are requests that another region has served */
+	bool fails_there_too; /* the kinds that fail here do */
 };
 
 struct verdict verdict_of(const struct evidence *evidence, const struct errors_conf *conf);

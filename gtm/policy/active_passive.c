@@ -293,7 +293,7 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 static void drop_outdated_cut(struct planner_site *site, const struct errors_conf *conf)
 {
 	if (site->errors.failback.shed_permille && site->evidence.score <= 0 &&
-	    !evidence_still_fails(&site->evidence, conf, true))
+	    !evidence_still_fails(&site->evidence, conf))
 		site->errors = (struct error_limit){ 0 };
 }
 

@@ -40,6 +40,11 @@ bool override_has_bad_content(const struct region_override *entry, mono_t now)
 	return entry->bad_content_number == entry->number && override_is_active(entry, now);
 }
 
+bool override_is_forced_up(const struct region_override *entry, mono_t now)
+{
+	return entry->kind == OVERRIDE_UP && override_is_active(entry, now);
+}
+
 bool override_is_past_deadline(const struct region_override *entry, mono_t now)
 {
 	return entry->deadline_s && override_age_s(entry, now) >= entry->deadline_s &&
@@ -91,7 +96,7 @@ struct override_effect overrides_for(const struct overrides *set, const char *se
 		effect.permille = (uint16_t)MIN(effect.permille, override_permille(entry, now));
 		effect.is_out |= override_is_active(entry, now) && !entry->to_permille &&
 				 !override_permille(entry, now);
-		effect.is_forced_up |= entry->kind == OVERRIDE_UP && override_is_active(entry, now);
+		effect.is_forced_up |= override_is_forced_up(entry, now);
 		effect.is_forced_down |=
 			entry->kind == OVERRIDE_DOWN && override_is_active(entry, now);
 		effect.has_bad_content |= override_has_bad_content(entry, now);

@@ -42,6 +42,7 @@ struct region_override {
 };
 
 bool override_has_bad_content(const struct region_override *entry, mono_t now);
+bool override_is_forced_up(const struct region_override *entry, mono_t now);
 bool override_is_past_deadline(const struct region_override *entry, mono_t now);
 
 struct overrides { /* zero-initialized */

@@ -280,22 +280,17 @@ size_t planner_add_rtts(struct planner *planner, const char *region, const struc
 
 static void merge_peer_records(struct planner *planner, const struct view *view, mono_t now)
 {
-	const struct view_member *leader = NULL;
-
 	planner->count.peer_differs = false;
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *peer = &view->members[i];
 
 		if (!(peer->roles & ROLE_GTM) || !member_is_known_live(peer))
 			continue;
-		if (!leader && peer->records[RECORD_RESCUE_TARGETS].len)
-			leader = peer;
 		if (member_id_equal(&peer->id, &view->self))
 			continue;
 		overrides_merge(&planner->overrides, peer->records[RECORD_OVERRIDES], now);
 		if (!planner->partition.is_cut_off)
-			planner_merge_admission(planner, peer->records[RECORD_ADMISSION],
-						peer == leader, now);
+			planner_merge_admission(planner, peer->records[RECORD_ADMISSION], now);
 	}
 }
 

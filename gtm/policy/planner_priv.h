@@ -24,11 +24,7 @@ struct planner_site { /* one service in one region */
 	struct evidence evidence;
 	struct error_limit errors;
 	struct error_status error_status;
-	/* The clients that the leader moves for failed requests, and when it last said so. */
-	uint16_t leader_shed;
-	mono_t leader_at;
-	uint16_t followed_shed; /* `leader_shed`, if it applies in this step */
-	uint8_t forward;        /* as in struct rescue_row */
+	bool is_out_for_errors; /* it keeps no client */
 	bool is_last_resort;    /* it is down, but stays in DNS for the clients of a geofence */
 	bool keeps_excess;      /* likewise, for the clients that the other regions cannot serve */
 };
@@ -183,9 +179,6 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 void planner_adopt_errors(struct planner *planner, struct error_limit *limit,
 			  uint32_t shed_permille, mono_t now);
 void planner_adopt_ejection(struct planner *planner, size_t service, uint64_t edge, mono_t now);
-/* Takes note of the leader's share. */
-void planner_follow_leader(struct planner *planner, struct planner_site *site,
-			   uint32_t shed_permille, mono_t now);
 
 /* Returns true if the admitted shares of any service have changed. */
 bool record_admission(struct planner *planner, mono_t now);
@@ -211,10 +204,8 @@ void planner_add_flows(struct planner *planner, const struct planner_service *se
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out);
 int planner_pack_admission(struct planner *planner, struct buf *out);
-/* Adopts the admission limits that are newer in the record. The leader is the GTM whose rescue
- * targets the edges use: the first live one that has any. */
-void planner_merge_admission(struct planner *planner, struct span record, bool is_from_leader,
-			     mono_t now);
+/* Adopts the admission limits that are newer in the record. */
+void planner_merge_admission(struct planner *planner, struct span record, mono_t now);
 /* Logs a warning when a record begins to leave rows out. `msg` names the consequence. */
 void planner_warn_full(struct planner *planner, enum record_kind record, size_t n_left_out,
 		       const char *msg);

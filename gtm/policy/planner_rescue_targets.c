@@ -68,14 +68,16 @@ static void choose_rescue_targets(const struct planner *planner, struct span ord
 	const struct planner_service *service = source->service;
 	const struct spill_site *site = service->spill.sites[order.at[0]];
 	region_set skipped = source->prohibited | unneeded_standby(planner, order, source);
-	const struct override_effect *override = &service->sites[order.at[0]]->override;
+	const struct planner_site *own = service->sites[order.at[0]];
+	const struct override_effect *override = &own->override;
 
 	source->row = row;
 	source->weight = site->usage.load_rps + 1;
-	row->forward = service->sites[order.at[0]]->forward;
-	source->is_in_need = site->is_measured && (!site->ceiling_permille || row->forward ||
-						   override->has_bad_content ||
-						   spare_rps(planner, service, order.at[0]) < 0);
+	row->forward = own->is_out_for_errors ? RESCUE_FORWARD_ALL : 0;
+	source->is_in_need =
+		site->is_measured &&
+		(!site->ceiling_permille || own->evidence.window.counts.n_forwarded ||
+		 override->has_bad_content || spare_rps(planner, service, order.at[0]) < 0);
 	row->service = service->conf->name;
 	row->region = planner->conf->regions[order.at[0]].name;
 	row->is_drained = !override->permille || override->has_bad_content;
@@ -250,6 +252,32 @@ static size_t add_drain_rows(const struct overrides *set, mono_t now, struct dra
 	return n;
 }
 
+/* Appends a row for each region whose edges must not forward requests for errors. */
+static size_t add_keep_rows(const struct planner *planner, mono_t now, struct drain_row_name *names,
+			    struct rescue_source *sources, struct rescue_row *rows)
+{
+	const struct overrides *set = &planner->overrides;
+	size_t n = 0;
+
+	for (size_t i = 0; i < set->n; i++) {
+		if (!override_is_forced_up(&set->all[i], now))
+			continue;
+		snprintf(names[n].text, sizeof(names->text), RESCUE_KEEP_PREFIX "%s",
+			 set->all[i].service);
+		rows[n] = (struct rescue_row){ .service = names[n].text,
+					       .region = set->all[i].region };
+		n++;
+	}
+	for (size_t i = 0; i < planner->conf->n_regions; i++) {
+		if (!planner->conf->rules->errors.max_capacity_pct)
+			rows[n++] = (struct rescue_row){ .service = RESCUE_KEEP_PREFIX,
+							 .region = planner->conf->regions[i].name };
+	}
+	for (size_t i = 0; i < n; i++)
+		sources[i] = (struct rescue_source){ &rows[i], .weight = 1, .is_in_need = true };
+	return n;
+}
+
 /* Only edges, active-passive services, drains and ejections have rows. */
 static bool may_have_rescue_rows(const struct planner *planner)
 {
@@ -266,8 +294,9 @@ int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
 		planner->is_record_full[RECORD_RESCUE_TARGETS] = false;
 		return 0;
 	}
-	size_t most = planner->ejections.n + 2 * planner->overrides.n + 1;
-	struct drain_row_name names[2 * MAX_OVERRIDES];
+	size_t most =
+		planner->ejections.n + 3 * planner->overrides.n + planner->conf->n_regions + 1;
+	struct drain_row_name names[3 * MAX_OVERRIDES];
 
 	EACH_SERVICE (planner, service)
 		most += service->conf->has_only_endpoints ? 0 : planner->conf->n_regions;
@@ -281,6 +310,7 @@ int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
 	    fences_each(planner, mark_prohibited_targets, prohibited) < 0)
 		return err_new(-ENOMEM);
 	size_t n = add_drain_rows(&planner->overrides, now, names, sources, rows);
+	n += add_keep_rows(planner, now, names + n, sources + n, rows + n);
 	for (size_t i = 0; i < planner->conf->n_services; i++)
 		n += add_active_passive_rows(planner, i, sources + n, rows + n);
 	size_t n_fixed = n;

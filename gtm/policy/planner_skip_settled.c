@@ -31,7 +31,6 @@ static bool service_has_limits(const struct planner_service *service)
 
 		has |= service->spill.sites[i]->closed || site->saved_closed[CHECKPOINT_CALM] ||
 		       site->saved_closed[CHECKPOINT_NEXT] || site->errors.phase != LIMIT_NONE;
-		has |= site->followed_shed > 0;
 	}
 	return has;
 }

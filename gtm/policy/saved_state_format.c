@@ -143,7 +143,7 @@ static bool load_rtt_batch(struct planner *planner, const Meridian__LogbookPage 
 /* The round is reset, so that the limits of any GTM that kept running win. */
 static void load_admission(struct planner *planner, struct span record, mono_t now)
 {
-	planner_merge_admission(planner, record, false, now);
+	planner_merge_admission(planner, record, now);
 	EACH_SERVICE (planner, service) {
 		service->spill.round = 0;
 		for (size_t i = 0; i < planner->conf->n_regions; i++)

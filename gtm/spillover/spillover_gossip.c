@@ -159,7 +159,7 @@ static void merge_agreed_demand(struct spillover *spill, const Meridian__Service
 
 /* `regions` maps the record's region indexes to the local ones. */
 static void merge_admission_row(struct planner *planner, const Meridian__ServiceGates *row,
-				const uint8_t *regions, bool is_from_leader, mono_t now)
+				const uint8_t *regions, mono_t now)
 {
 	char name[FACT_NAME_MAX + 1];
 	size_t index = pb_read_text(row->service, name, sizeof(name))
@@ -175,8 +175,6 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 		struct planner_site *site = planner->services[index].sites[regions[i]];
 
 		planner_adopt_errors(planner, &site->errors, row->shed_for_errors[i], now);
-		if (is_from_leader)
-			planner_follow_leader(planner, site, row->shed_for_errors[i], now);
 	}
 	for (size_t i = 0; i < row->n_ejected_edges; i++)
 		planner_adopt_ejection(planner, index, row->ejected_edges[i], now);
@@ -199,8 +197,7 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 	spill->round = MAX(spill->round, row->round);
 }
 
-void planner_merge_admission(struct planner *planner, struct span record, bool is_from_leader,
-			     mono_t now)
+void planner_merge_admission(struct planner *planner, struct span record, mono_t now)
 {
 	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
 	uint8_t regions[STEER_MAX_REGIONS] = { 0 };
@@ -217,7 +214,6 @@ void planner_merge_admission(struct planner *planner, struct span record, bool i
 		regions[i] = baseline_region(planner->conf->baseline, pb_span(&from->regions[i]));
 	for (size_t i = 0; i < from->n_services; i++) {
 		if (from->services[i]->n_closed == from->n_regions)
-			merge_admission_row(planner, from->services[i], regions, is_from_leader,
-					    now);
+			merge_admission_row(planner, from->services[i], regions, now);
 	}
 }

@@ -685,6 +685,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 			   arena_copy(&fill->arena, setup->route.host),
 			   arena_copy(&fill->arena, setup->route.listener) },
 		.follows_reload = setup->follows_reload,
+		.checks_survival = setup->config->rescue_targets != NULL,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = &fill->request,

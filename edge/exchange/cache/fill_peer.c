@@ -37,6 +37,8 @@ static bool must_go_directly(struct exchange *x)
 		lookup->peer_use = is_personal || !rescue_request_is_possible(x) ? PEER_USE_NEVER
 										 : PEER_USE_ALLOWED;
 	}
+	if (x->rescue_header && x->rescue_header->is_experiment)
+		return true; /* a shield may be what has failed it */
 	if (lookup->is_impatient && cache_rules_conf(lookup->rules)->lock_timeout_ms)
 		return true; /* the owner may be what it has waited for */
 	return lookup->peer_use == PEER_USE_NEVER || lookup->solo || lookup_is_bypass(lookup) ||
@@ -92,7 +94,8 @@ void fill_peer_select(struct fill *fill, struct exchange *x)
 		flags = SHARE_ONLY_IF_CACHED | SHARE_NEEDS_FRESH;
 	}
 	struct fill_peer *peer = edge ? ARENA_NEW(&fill->arena, struct fill_peer) : NULL;
-	if (!peer || !(peer->head = rescue_request_build(x, true, PRIMARY_NEED_NONE, &fill->arena)))
+	if (!peer || !(peer->head = rescue_request_build(x, RESCUE_FOR_FILL, PRIMARY_NEED_NONE,
+							 &fill->arena)))
 		return;
 	peer->edge = edge;
 	peer->request = (struct share_request){

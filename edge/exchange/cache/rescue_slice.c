@@ -22,7 +22,8 @@ struct fetch_fallback rescue_slice_begin(struct exchange *x, const struct fill_s
 	struct rescue_target *target = rescue_targets_select(
 		x->config->rescue_targets, exchange_service_at(x), x->request->host, false, &tried);
 	struct http_head *request =
-		target ? rescue_request_build(x, false, PRIMARY_NEED_NONE, arena) : NULL;
+		target ? rescue_request_build(x, RESCUE_FOR_CLIENT, PRIMARY_NEED_NONE, arena)
+		       : NULL;
 	if (!request)
 		return none;
 	/* The client's conditions stay, because the same representation has met them. */

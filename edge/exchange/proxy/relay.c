@@ -10,6 +10,7 @@
 #include "core/log/log.h"
 #include "edge/exchange/proxy/websocket_handshake.h"
 #include "edge/exchange/rescue/primary_out.h"
+#include "edge/exchange/rescue/repeat.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
@@ -58,6 +59,9 @@ static void on_relay_head(void *arg, struct http_head *head, bool end)
 		return;
 	x->first_byte_us = exchange_elapsed_us(x);
 	if (allows_stale_if_error(head->status) && relay_try_stale(x))
+		return;
+	if ((head->status >= 400 || x->repeat) && x->config->rescue_targets &&
+	    repeat_on_head(x, head, end))
 		return;
 	int r = x->upgrade.len || head->body == HTTP_BODY_TUNNEL
 			? tunnel_check_response(x->request, x->upstream, head,
@@ -135,7 +139,7 @@ static void on_relay_failed(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (!x->is_local && !relay_try_stale(x))
+	if (!x->is_local && !repeat_on_failure(x) && !relay_try_stale(x))
 		exchange_fail(x,
 			      primary_out_failure_reason(x, rescue_out_failure_reason(x, reason)));
 }
@@ -197,6 +201,7 @@ enum exchange_step step_fetch(struct exchange *x)
 		.route = relay_route(x),
 		.follows_reload = x->lookup != NULL, /* it may have waited for another fetch */
 		.is_probe = x->is_probe,
+		.checks_survival = x->config->rescue_targets && !x->primary,
 		.pool_req = sticky_pool_request(x, x->pool),
 		.timeouts = x->route->conf->merged_timeouts,
 		.request = x->upstream,
@@ -211,7 +216,22 @@ enum exchange_step step_fetch(struct exchange *x)
 		.has_primary = x->has_primary,
 		.fallback = first,
 	};
-	return fetch_begin(&setup, &x->fetch) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
+	if (fetch_begin(&setup, &x->fetch) < 0)
+		return exchange_refuse(x, REASON_MEMORY);
+	if (x->rescue && !x->is_rescued_out && rescue_out_is_trial(x))
+		repeat_watch_trial(x);
+	return STEP_WAIT;
+}
+
+void relay_resume(struct exchange *x, const struct relay_attempt *attempt)
+{
+	MUST(!x->fetch);
+	x->fetch = attempt->fetch;
+	fetch_hand_over(x->fetch, x->upstream, &relay_events, x);
+	if (attempt->failure != REASON_DONE)
+		on_relay_failed(x, attempt->failure);
+	else if (attempt->head)
+		on_relay_head(x, attempt->head, attempt->end);
 }
 
 void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end)

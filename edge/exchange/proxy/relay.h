@@ -16,3 +16,13 @@ static inline struct fetch_route relay_route(const struct exchange *x)
 	return (struct fetch_route){ x->service, x->route, x->path.at ? x->path : x->request->path,
 				     x->request->host, x->listener };
 }
+
+/* A fetch that was set aside, and what it has reported meanwhile. */
+struct relay_attempt {
+	struct fetch *fetch;    /* a reference */
+	struct http_head *head; /* NULL: none yet */
+	bool end;
+	enum close_reason failure; /* REASON_DONE: none */
+};
+/* Makes it x->fetch again. It can end the exchange. */
+void relay_resume(struct exchange *x, const struct relay_attempt *attempt);

@@ -132,7 +132,7 @@ static enum close_reason attempt_at(struct primary_out *out, struct rescue_targe
 	struct exchange *x = out->x;
 
 	if (target && !out->forwarded && rescue_request_is_possible(x))
-		out->forwarded = rescue_request_build(x, false, out->need, x->arena);
+		out->forwarded = rescue_request_build(x, RESCUE_FOR_CLIENT, out->need, x->arena);
 	if (target && !out->forwarded)
 		return REASON_UNFORWARDABLE;
 	if (target)

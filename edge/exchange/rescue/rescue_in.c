@@ -5,6 +5,7 @@
 #include "edge/exchange/rescue/rescue_in.h"
 
 #include "core/base/error.h"
+#include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/rescue/target_selection.h"
 #include "edge/share/owners.h"
@@ -57,6 +58,8 @@ enum close_reason rescue_in_accept(struct exchange *x)
 		return REASON_RESCUE_DECLINED;
 	if (x->rescue_header->need != PRIMARY_NEED_NONE && !x->rescue_header->is_fill)
 		return REASON_DONE; /* no other region can take it: primary_out_begin() decides */
+	if (x->rescue_header->is_experiment && outcome_order(x).is_failing)
+		return REASON_RESCUE_DECLINED;
 	size_t at = exchange_service_at(x);
 	bool is_accepted = x->rescue_header->is_fill
 				   ? owners_may_serve(x->config->owners, at, x->from_edge)
@@ -68,6 +71,9 @@ enum close_reason rescue_in_accept(struct exchange *x)
 /* Declining means that the request is safe to repeat, and that another edge may do better. */
 static bool rescue_is_declined(const struct exchange *x)
 {
+	if (x->rescue_header && x->reason == REASON_ORIGIN_DIED)
+		return !x->rescue_header->is_experiment &&
+		       http_method_is_safe(x->request->method) && !outcome_may_be_fatal(x);
 	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED ||
 	       x->reason == REASON_NO_ROUTE || x->reason == REASON_OVERLOADED ||
 	       x->reason == REASON_READ_ONLY || retry_was_unsent(x->reason);

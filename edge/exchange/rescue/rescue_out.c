@@ -9,6 +9,7 @@
 #include "edge/exchange/rescue/rescue_request.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/http/edge_metrics_list.h"
+#include "edge/outcome/outcome_recorder.h"
 #include "edge/rescue/target_selection.h"
 
 /* In the order of their metrics. */
@@ -16,15 +17,21 @@ enum rescue_cause {
 	RESCUE_OUT_NO_ORIGIN,
 	RESCUE_OUT_DRAINED,
 	RESCUE_OUT_EXCESS,
-	RESCUE_OUT_ERRORS
+	RESCUE_OUT_ERRORS,
+	RESCUE_OUT_REPEAT
 };
 
 struct rescue_out {
 	enum rescue_cause cause;
-	enum close_reason local_failure; /* REASON_DONE: the local origins were not tried */
-	struct rescue_target *target;    /* NULL: this region */
-	bool is_answered;                /* by the target */
-	bool is_deferred;                /* until the cache has missed */
+	enum close_reason local_failure; /* REASON_DONE: none, or the origin has answered */
+	bool was_tried_here, is_trial;
+	bool has_sought;   /* a target */
+	bool was_declined; /* by any target */
+	bool has_ended_repeat;
+	const char *repeated_in;      /* the region in which a repeat has failed too; or NULL */
+	struct rescue_target *target; /* NULL: this region */
+	bool is_answered;             /* by the target */
+	bool is_deferred;             /* until the cache has missed */
 	struct rescue_tried tried;
 	struct fetch_fallback detour; /* its request is NULL until it is built */
 };
@@ -34,6 +41,8 @@ struct rescue_out {
 /* Returns false if the request must never be forwarded. */
 static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 {
+	if (cause != RESCUE_OUT_DRAINED && outcome_may_be_fatal(x))
+		return false;
 	if (!x->rescue && !x->from_edge && x->service->conf->rescue &&
 	    rescue_request_is_possible(x))
 		x->rescue = ARENA_NEW(x->arena, struct rescue_out);
@@ -42,29 +51,44 @@ static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 	return x->rescue != NULL;
 }
 
+static bool is_experiment(const struct rescue_out *rescue)
+{
+	return rescue->cause == RESCUE_OUT_ERRORS || rescue->cause == RESCUE_OUT_REPEAT;
+}
+
 static void try_next_target(struct exchange *x)
 {
 	struct rescue_out *rescue = x->rescue;
 	struct rescue_target *target = rescue_targets_select(
 		x->config->rescue_targets, exchange_service_at(x), x->request->host,
-		rescue->local_failure != REASON_DONE, &rescue->tried);
+		rescue->cause == RESCUE_OUT_NO_ORIGIN, &rescue->tried);
 
 	if (target && !rescue->detour.request)
-		rescue->detour.request =
-			rescue_request_build(x, false, PRIMARY_NEED_NONE, x->arena);
+		rescue->detour.request = rescue_request_build(
+			x, is_experiment(rescue) ? RESCUE_FOR_EXPERIMENT : RESCUE_FOR_CLIENT,
+			PRIMARY_NEED_NONE, x->arena);
+	rescue->has_sought = true;
 	rescue->target = rescue->detour.request ? target : NULL;
 	x->is_rescued_out = rescue->target != NULL;
 	rescue->detour.pool = target ? &target->pool : NULL;
 }
 
-/* The route's own pool decides what may be retried, wherever the request failed. */
+static bool is_untouched(enum close_reason reason, bool untouched)
+{
+	return retry_was_unsent(reason) ||
+	       retry_cause_of(reason, untouched) == RETRY_REFUSED_STREAM;
+}
+
+/* A `retry.on` of the route's own pool also applies between regions. */
 static bool rescue_may_retry(const struct exchange *x, enum close_reason reason, bool untouched)
 {
+	const struct worker_pool *pool = &x->config->pools[x->pool];
 	const struct retry_attempt what = { .cause = retry_cause_of(reason, untouched),
 					    .method = x->request->method };
 
-	return retry_was_unsent(reason) || what.cause == RETRY_REFUSED_STREAM ||
-	       retry_decide(&x->config->pools[x->pool].retry, &what) != RETRY_DENIED;
+	if (is_untouched(reason, untouched))
+		return true;
+	return pool->conf->retry.n_on && retry_decide(&pool->retry, &what) != RETRY_DENIED;
 }
 
 /* ---- causes ---- */
@@ -82,15 +106,53 @@ static bool has_session(const struct exchange *x)
 	return x->config->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
 }
 
-static void rescue_out_if_failing(struct exchange *x)
+bool rescue_out_can_repeat(const struct exchange *x)
 {
-	uint32_t forward =
-		rescue_targets_forward(x->config->rescue_targets, exchange_service_at(x));
+	return http_method_is_safe(x->request->method) && x->request->body == HTTP_BODY_NONE &&
+	       !x->upgrade.len && x->route->conf->proxy.repeat && !x->primary;
+}
 
-	if (forward && !x->rescue && rng_below(&x->ctx->rng, RESCUE_FORWARD_ALL) < forward &&
-	    (forward == RESCUE_FORWARD_ALL || !has_session(x)) &&
-	    rescue_out_begin(x, RESCUE_OUT_ERRORS))
+/* The order that moves this request, or none. A session moves only with its whole service. */
+static struct order order_to_forward(const struct exchange *x)
+{
+	const struct order order = outcome_order(x), none = { 0 };
+
+	if (order.course != COURSE_TRYING && order.course != COURSE_AWAY)
+		return none;
+	if (!rescue_targets_may_forward(x->config->rescue_targets, exchange_service_at(x)))
+		return none;
+	return order_is_of_service(order) || !has_session(x) ? order : none;
+}
+
+bool rescue_out_does_better(const struct exchange *x)
+{
+	return order_to_forward(x).course == COURSE_AWAY;
+}
+
+static void rescue_out_if_failing(struct exchange *x, bool may_defer)
+{
+	const struct order order = order_to_forward(x);
+
+	if (!order.key || x->rescue || !rescue_out_begin(x, RESCUE_OUT_ERRORS))
+		return;
+	x->rescue->is_deferred = may_defer;
+	if (may_defer)
+		return;
+	switch (orders_follow(&x->ctx->outcomes->shared->orders, order, rescue_out_can_repeat(x),
+			      (uint32_t)rng_below(&x->ctx->rng, ORDER_ALL))) {
+	case ORDER_STAY:
+		x->rescue = NULL;
+		break;
+	case ORDER_TRY_HERE:
+		x->rescue->is_trial = true;
+		outcome_on_trial(x, !order.home_share);
+		break;
+	case ORDER_FORWARD:
 		try_next_target(x);
+		if (x->is_rescued_out)
+			outcome_on_forward(x, order.course == COURSE_TRYING);
+		break;
+	}
 }
 
 bool rescue_out_decide(struct exchange *x, bool may_defer)
@@ -105,13 +167,24 @@ bool rescue_out_decide(struct exchange *x, bool may_defer)
 		if (!x->rescue->is_deferred)
 			try_next_target(x);
 	}
-	rescue_out_if_failing(x);
+	if (outcome_has_orders(x))
+		rescue_out_if_failing(x, may_defer);
 	return x->is_rescued_out || !rescue_out_is_required(x);
 }
 
 bool rescue_out_is_deferred(const struct exchange *x)
 {
 	return x->rescue && x->rescue->is_deferred;
+}
+
+bool rescue_out_is_trial(const struct exchange *x)
+{
+	return x->rescue && x->rescue->is_trial;
+}
+
+bool rescue_out_is_experiment(const struct exchange *x)
+{
+	return x->rescue && is_experiment(x->rescue);
 }
 
 void rescue_out_if_excess(struct exchange *x)
@@ -123,60 +196,136 @@ void rescue_out_if_excess(struct exchange *x)
 		try_next_target(x);
 }
 
-static void rescue_after_failure(struct exchange *x, enum close_reason reason)
+/* ---- repeats ---- */
+
+static bool may_repeat(const struct exchange *x)
 {
-	if (!rescue_out_begin(x, RESCUE_OUT_NO_ORIGIN))
-		return;
-	outcome_on_origin_failure(x);
-	x->rescue->local_failure = reason;
+	if (!rescue_out_can_repeat(x) || !x->ctx->outcomes || (x->rescue && x->rescue->has_sought))
+		return false;
+	if (!rescue_targets_may_repeat(x->config->rescue_targets, exchange_service_at(x)))
+		return false;
+	if (rescue_out_is_trial(x) || rescue_out_does_better(x))
+		return true;
+	return !has_session(x) && outcome_allows_repeat(x);
+}
+
+bool rescue_out_repeat(struct exchange *x, unsigned status)
+{
+	if (!may_repeat(x) || !rescue_out_begin(x, RESCUE_OUT_REPEAT))
+		return false;
+	x->rescue->was_tried_here = true;
 	try_next_target(x);
+	if (x->is_rescued_out)
+		outcome_on_repeat(x, status);
+	return x->is_rescued_out;
+}
+
+static void end_repeat(struct exchange *x, enum outcome_repeat result)
+{
+	struct rescue_out *rescue = x->rescue;
+
+	if (rescue->cause != RESCUE_OUT_REPEAT || rescue->has_ended_repeat)
+		return;
+	rescue->has_ended_repeat = true;
+	if (result == REPEAT_FAILED)
+		rescue->repeated_in = rescue->target->region;
+	outcome_on_repeat_end(x, result);
+}
+
+void rescue_out_give_up(struct exchange *x, enum outcome_repeat result)
+{
+	end_repeat(x, result);
+	x->is_rescued_out = false;
+}
+
+/* ---- failures ---- */
+
+/* Returns true if the request, which has failed here, goes to another region. */
+static bool rescue_after_failure(struct exchange *x, enum close_reason reason, bool untouched)
+{
+	bool has_died = reason == REASON_ORIGIN_DIED;
+
+	if (has_died)
+		outcome_on_harm(x);
+	if (x->rescue && x->rescue->cause == RESCUE_OUT_REPEAT)
+		return false;
+	if (rescue_may_retry(x, reason, untouched) ||
+	    (has_died && http_method_is_safe(x->request->method) && x->route->conf->proxy.repeat)) {
+		if (!rescue_out_begin(x, RESCUE_OUT_NO_ORIGIN))
+			return false;
+		outcome_on_origin_failure(x);
+		x->rescue->was_tried_here = true;
+		try_next_target(x);
+	} else if (reason == REASON_MEMORY ||
+		   outcome_of_status(reason_status(reason)) != OUTCOME_ERROR ||
+		   !rescue_out_repeat(x, reason_status(reason))) {
+		return false;
+	}
+	x->rescue->local_failure = reason;
+	return x->is_rescued_out;
 }
 
 bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched)
 {
 	if (rescue_out_is_deferred(x))
 		return true;
-	if (x->config->rescue_targets && rescue_may_retry(x, reason, untouched))
-		rescue_after_failure(x, reason);
-	return x->is_rescued_out;
+	return x->config->rescue_targets && rescue_after_failure(x, reason, untouched);
 }
 
 /* A partition must not fail a read that the local origins can serve. */
 static bool is_lost_between_edges(const struct exchange *x, enum close_reason reason,
 				  bool untouched)
 {
-	return x->is_rescued_out && retry_cause_of(reason, untouched) == RETRY_RESET &&
-	       http_method_is_safe(x->request->method) && x->rescue->local_failure == REASON_DONE &&
+	return retry_cause_of(reason, untouched) == RETRY_RESET &&
+	       http_method_is_safe(x->request->method) && !x->rescue->was_tried_here &&
 	       !rescue_out_is_required(x);
+}
+
+static bool may_try_next_target(const struct exchange *x, enum close_reason reason, bool untouched)
+{
+	if (x->rescue->cause == RESCUE_OUT_REPEAT)
+		return is_untouched(reason, untouched);
+	/* This is how a failed TLS handshake of the HTTP/1.1 fallback arrives. */
+	return reason == REASON_UPGRADE_REFUSED || rescue_may_retry(x, reason, untouched);
+}
+
+/* Returns true if the request goes on, at the next target or at the local origins. */
+static bool leave_target(struct exchange *x, enum close_reason reason, bool untouched)
+{
+	struct rescue_out *rescue = x->rescue;
+
+	rescue->was_declined |= reason == REASON_RESCUE_DECLINED;
+	if (may_try_next_target(x, reason, untouched)) {
+		if (retry_cause_of(reason, untouched) == RETRY_CONNECT_FAILURE)
+			rescue_target_back_off(rescue->target, loop_now(x->ctx->loop));
+		try_next_target(x);
+	} else if (is_lost_between_edges(x, reason, untouched)) {
+		/* Only locally, in case the request has crashed the other edge. */
+		rescue->tried.n = ARRAY_LEN(rescue->tried.at);
+		rescue->target = NULL;
+		x->is_rescued_out = false;
+	} else {
+		end_repeat(x, REPEAT_FAILED);
+		return false;
+	}
+	if (x->is_rescued_out)
+		return true;
+	end_repeat(x, rescue->was_declined ? REPEAT_DECLINED : REPEAT_NONE);
+	if (rescue->cause == RESCUE_OUT_ERRORS)
+		outcome_on_forward_undone(x, rescue->was_declined);
+	return !rescue->was_tried_here && !rescue_out_is_required(x);
 }
 
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			 struct fetch_fallback *ret_detour)
 {
-	/* This is how a failed TLS handshake of the HTTP/1.1 fallback arrives. */
-	bool is_refused = x->is_rescued_out && reason == REASON_UPGRADE_REFUSED;
-
-	if (!is_refused && !rescue_may_retry(x, reason, untouched)) {
-		if (!is_lost_between_edges(x, reason, untouched))
-			return false;
-		/* Only locally, in case the request has crashed the other edge. */
-		x->rescue->tried.n = ARRAY_LEN(x->rescue->tried.at);
-		x->rescue->target = NULL;
-		x->is_rescued_out = false;
-	} else if (x->is_rescued_out) {
-		if (retry_cause_of(reason, untouched) == RETRY_CONNECT_FAILURE)
-			rescue_target_back_off(x->rescue->target, loop_now(x->ctx->loop));
-		try_next_target(x);
-	} else {
-		rescue_after_failure(x, reason);
-	}
+	if (!(x->is_rescued_out ? leave_target : rescue_after_failure)(x, reason, untouched))
+		return false;
 	if (x->is_rescued_out)
 		*ret_detour = x->rescue->detour;
-	else if (x->rescue && x->rescue->local_failure == REASON_DONE && !rescue_out_is_required(x))
+	else
 		*ret_detour = (struct fetch_fallback){ .pool = &x->config->pools[x->pool],
 						       .request = x->upstream };
-	else
-		return false;
 	return true;
 }
 
@@ -196,21 +345,31 @@ enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close
 
 int rescue_out_on_head(struct exchange *x, const struct http_head *head)
 {
-	(void)head;
-	if (x->rescue) /* otherwise it went to the primary */
-		x->rescue->is_answered = true;
+	if (!x->rescue) /* it went to the primary */
+		return 0;
+	enum outcome_result result = outcome_of_status(head->status);
+
+	x->rescue->is_answered = true;
+	if (result == OUTCOME_REFUSED && x->rescue->is_trial)
+		end_repeat(x, REPEAT_NONE); /* it may be the right answer in both regions */
+	else
+		end_repeat(x, result == OUTCOME_ERROR ? REPEAT_FAILED : REPEAT_SERVED);
 	return 0;
 }
 
 void rescue_out_describe(const struct exchange *x, struct request_info *info)
 {
 	static const char *const names[] = {
-		[RESCUE_OUT_NO_ORIGIN] = "no-origin",
-		[RESCUE_OUT_DRAINED] = "drained",
-		[RESCUE_OUT_EXCESS] = "excess",
-		[RESCUE_OUT_ERRORS] = "errors",
+		[RESCUE_OUT_NO_ORIGIN] = "no-origin", [RESCUE_OUT_DRAINED] = "drained",
+		[RESCUE_OUT_EXCESS] = "excess",       [RESCUE_OUT_ERRORS] = "errors",
+		[RESCUE_OUT_REPEAT] = "repeat",
 	};
 
+	if (x->rescue && x->rescue->repeated_in) {
+		info->rescue = "repeat-failed";
+		info->rescue_with = x->rescue->repeated_in;
+		return;
+	}
 	if (!x->is_rescued_out || !x->fetch || !x->rescue)
 		return;
 	info->rescue = names[x->rescue->cause];
@@ -219,7 +378,7 @@ void rescue_out_describe(const struct exchange *x, struct request_info *info)
 
 void rescue_out_count(const struct exchange *x)
 {
-	if (!x->rescue || x->rescue->is_deferred)
+	if (!x->rescue || !x->rescue->has_sought || x->rescue->repeated_in)
 		return;
 	if (x->rescue->is_answered)
 		metric_add(x->ctx->metrics,
@@ -227,6 +386,6 @@ void rescue_out_count(const struct exchange *x)
 	else
 		metric_add(x->ctx->metrics, EDGE_METRIC_RESCUE_MISSED, 1);
 	if (x->rescue->is_answered &&
-	    (x->rescue->cause == RESCUE_OUT_NO_ORIGIN || x->rescue->cause == RESCUE_OUT_ERRORS))
+	    (x->rescue->cause == RESCUE_OUT_NO_ORIGIN || is_experiment(x->rescue)))
 		metric_add(exchange_service_metrics(x), EDGE_METRIC_RESCUED_FAILURES, 1);
 }

@@ -9,12 +9,16 @@
 #pragma once
 
 #include "edge/exchange/state_machine/api.h"
+#include "edge/outcome/outcome_sample.h"
 
-/* Sets x->is_rescued_out if the edge is drained or failing. With `may_defer`, a drained edge may
- * first look for a fresh cache hit; call it again after a miss. Returns false if the request must
- * be refused, because the region is passive and nothing can take it. */
+/* Sets x->is_rescued_out if the edge is drained, or such requests fail here. With `may_defer`, it
+ * may first look for a fresh cache hit; call it again after a miss. Returns false if the request
+ * must be refused, because the region is passive and nothing can take it. */
 bool rescue_out_decide(struct exchange *x, bool may_defer);
 bool rescue_out_is_deferred(const struct exchange *x);
+/* Its kind is being forwarded, and this one stays to show whether that is still needed. */
+bool rescue_out_is_trial(const struct exchange *x);
+bool rescue_out_is_experiment(const struct exchange *x); /* a repeat, or forwarded for errors */
 /* The last check before the fetch. It may set x->is_rescued_out. */
 void rescue_out_if_excess(struct exchange *x);
 /* A cache fill has failed. `untouched`: it was another request's. True: forward it. */
@@ -22,6 +26,14 @@ bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool unt
 /* Implements fetch_events.on_stuck. */
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			 struct fetch_fallback *ret_detour);
+
+bool rescue_out_can_repeat(const struct exchange *x); /* by its method and its route */
+/* For repeat.h. The origin has answered with `status`, or is late (0). True: x->is_rescued_out is
+ * set, and a fetch must follow. */
+bool rescue_out_repeat(struct exchange *x, unsigned status);
+/* Ends a repeat that is of no use. `result` counts unless it has ended already. */
+void rescue_out_give_up(struct exchange *x, enum outcome_repeat result);
+bool rescue_out_does_better(const struct exchange *x); /* its kind, in another region */
 
 /* For fetch_setup.detour. */
 const struct fetch_fallback *rescue_out_detour(const struct exchange *x);

@@ -24,7 +24,7 @@ bool rescue_request_is_possible(const struct exchange *x)
 	       (!x->guards || route_survives_guards(x));
 }
 
-struct http_head *rescue_request_build(const struct exchange *x, bool is_fill,
+struct http_head *rescue_request_build(const struct exchange *x, enum rescue_purpose purpose,
 				       enum primary_need need, struct arena *arena)
 {
 	struct http_head *head = arena_take(arena, sizeof(*head));
@@ -35,7 +35,8 @@ struct http_head *rescue_request_build(const struct exchange *x, bool is_fill,
 		.client = x->client,
 		.version_major = x->request->version_major,
 		.version_minor = x->request->version_minor,
-		.is_fill = is_fill,
+		.is_experiment = purpose == RESCUE_FOR_EXPERIMENT,
+		.is_fill = purpose == RESCUE_FOR_FILL,
 		.need = need,
 	};
 

@@ -10,6 +10,7 @@
 
 /* HTTP/2 needs a host, a probe must test this edge, and the other edge must find the same route. */
 bool rescue_request_is_possible(const struct exchange *x);
+enum rescue_purpose { RESCUE_FOR_CLIENT, RESCUE_FOR_EXPERIMENT, RESCUE_FOR_FILL };
 /* Returns a deep copy in `arena`, or NULL if that is full. */
-struct http_head *rescue_request_build(const struct exchange *x, bool is_fill,
+struct http_head *rescue_request_build(const struct exchange *x, enum rescue_purpose purpose,
 				       enum primary_need need, struct arena *arena);

@@ -71,6 +71,7 @@ struct exchange {
 	struct exchange_guards *guards;
 	struct bandwidth_filter *bandwidth;
 	struct rescue_out *rescue;
+	struct repeat *repeat;
 	struct primary_out *primary;
 	struct cache_lookup *lookup;
 	bool (*try_stale)(struct exchange *x); /* hides a failure of `fetch`; may be NULL */

@@ -8,14 +8,19 @@
  */
 #include "edge/exchange/telemetry/error_steering_sample.h"
 
+#include <stdio.h>
+
 #include "cluster/latency/rtt_digest_codec.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/base/url_pattern.h"
+#include "edge/exchange/rescue/repeat.h"
+#include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/grpc_status.h"
-#include "edge/outcome/outcome_recorder.h"
+#include "edge/rescue/rescue_header.h"
 
 enum { FIRST_CHECK_MS = 100 }; /* after the head; its first body bytes have been sent by then */
 
@@ -29,6 +34,8 @@ struct outcome_tracker {
 	uint64_t paused_bytes; /* sent until then */
 	bool is_download;      /* a successful response that is not declared as a stream */
 	bool is_overdue;       /* it is counted in EDGE_METRIC_REQUESTS_OVERDUE */
+	bool is_repeating;     /* `sample` waits for the result, or with `is_racing` may get one */
+	bool is_racing;        /* the first attempt is only late */
 	bool is_grpc, is_recorded, client_closed;
 };
 
@@ -50,12 +57,45 @@ static struct outcome_sample build_outcome_sample(const struct exchange *x,
 	};
 }
 
-static void set_request_kind(struct outcome_sample *sample, const struct http_head *request)
+static struct order_keys keys_of_request(const struct exchange *x)
 {
-	uint64_t seed = hash_fixed(request->host, (uint64_t)sample->service << 8 | request->method);
+	const struct http_head *request = x->request;
+	uint32_t service = error_service_key(x->service->conf->name);
+	uint64_t seed = hash_fixed(request->host, (uint64_t)service << 8 | request->method);
 
-	sample->kind = error_kind_key(path_times_pattern(request->path, request->query, seed));
-	sample->directory = error_kind_key(path_times_directory(request->path, seed));
+	return (struct order_keys){
+		service,
+		error_kind_key(path_times_pattern(request->path, request->query, seed)),
+		error_kind_key(path_times_directory(request->path, seed)),
+	};
+}
+
+/* Header values differ between any two clients. */
+static struct request_marks marks_of_request(const struct exchange *x)
+{
+	const struct http_head *request = x->request;
+	uint32_t kind = keys_of_request(x).kind;
+	uint64_t hash = hash_fixed(request->query, hash_fixed(request->path, kind));
+
+	for (size_t i = 0; i < request->n_headers; i++)
+		hash = hash_fixed(request->headers[i].name, hash);
+	return (struct request_marks){ { hash, hash_fixed(SPAN_NONE, kind) } };
+}
+
+static void set_sample_label(struct outcome_sample *sample, const struct http_head *request)
+{
+	struct buf url;
+
+	buf_init(&url, HTTP_ARENA_BYTES);
+	url_pattern_write(&url, request->path, SPAN_NONE, true);
+	snprintf(sample->label, sizeof(sample->label), "%.*s %.*s",
+		 SPAN_FMT(http_method_text(request->method)), SPAN_FMT(buf_span(&url)));
+	buf_fini(&url);
+}
+
+static struct outcome_rate *outcome_rate_of(const struct exchange *x, enum outcome_class class)
+{
+	return &x->config->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
 }
 
 /* 0: the request is not sampled. */
@@ -63,16 +103,35 @@ static float sampled_weight(struct exchange *x, enum outcome_class class)
 {
 	if (!x->ctx->outcomes || !x->route)
 		return 0;
-	struct outcome_rate *rate =
-		&x->config->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
-	float weight = outcome_recorder_selects(x->ctx->outcomes, rate, &x->ctx->rng);
+	/* Another edge has picked it because it fails, and counts the result itself. */
+	if (x->rescue_header && x->rescue_header->is_experiment)
+		return 0;
+	float weight =
+		outcome_recorder_selects(x->ctx->outcomes, outcome_rate_of(x, class), &x->ctx->rng);
 	return weight > 0 && !x->is_probe ? weight : 0;
+}
+
+static uint32_t outcome_second(const struct exchange *x)
+{
+	return (uint32_t)(loop_now(x->ctx->loop).ns / (MS_PER_S * NS_PER_MS));
+}
+
+static int64_t outcome_peak_ms(const struct exchange *x)
+{
+	uint32_t kind = x->outcome ? x->outcome->sample.kind : keys_of_request(x).kind;
+
+	return path_times_peak_ms(&x->ctx->outcomes->shared->times, kind);
+}
+
+static bool is_long_poll(const struct exchange *x)
+{
+	return outcome_peak_ms(x) >= LONG_POLL_S * MS_PER_S;
 }
 
 /* ---- results ---- */
 
 /* 501 and 505 reject the request itself. */
-static enum outcome_result result_of_status(unsigned status)
+enum outcome_result outcome_of_status(unsigned status)
 {
 	if (status >= 500 && status != 501 && status != 505)
 		return OUTCOME_ERROR;
@@ -81,7 +140,7 @@ static enum outcome_result result_of_status(unsigned status)
 
 static enum outcome_result result_of_grpc_status(const struct http_head *head)
 {
-	enum outcome_result result = result_of_status(grpc_http_status(head));
+	enum outcome_result result = outcome_of_status(grpc_http_status(head));
 
 	return result == OUTCOME_ERROR ? OUTCOME_BROKEN : result;
 }
@@ -93,8 +152,14 @@ static void send_outcome_sample(const struct exchange *x, struct outcome_sample 
 	if (x->config != x->ctx->config)
 		sample.weight = 0;
 	sample.is_unsteered |= x->primary != NULL;
-	if (!x->is_rescued_out)
-		outcome_recorder_add(x->ctx->outcomes, &sample);
+	if (x->is_rescued_out && !sample.is_forwarded && !x->outcome->is_repeating)
+		return;
+	sample.is_long_poll = is_long_poll(x);
+	if (sample.result != OUTCOME_ANSWERED || sample.took_ms >= ABANDONED_MS) {
+		set_sample_label(&sample, x->request);
+		sample.may_be_fatal = outcome_may_be_fatal(x);
+	}
+	outcome_recorder_add(x->ctx->outcomes, &sample);
 }
 
 static int64_t outcome_waited_ms(const struct exchange *x)
@@ -102,11 +167,6 @@ static int64_t outcome_waited_ms(const struct exchange *x)
 	mono_t now = loop_now(x->ctx->loop);
 
 	return MIN(mono_diff_ms(now, mono_min(x->outcome->waits_since, now)), (int64_t)INT32_MAX);
-}
-
-static int64_t outcome_peak_ms(const struct exchange *x)
-{
-	return path_times_peak_ms(&x->ctx->outcomes->shared->times, x->outcome->sample.kind);
 }
 
 /* A late response shows that its path is slow only if the client still waited for it. */
@@ -118,6 +178,8 @@ static void record_outcome(struct exchange *x, enum outcome_result result, int64
 	if (result <= OUTCOME_REFUSED && (!outcome->client_closed || took_ms < ABANDONED_MS) &&
 	    !x->is_rescued_out)
 		path_times_add(&x->ctx->outcomes->shared->times, outcome->sample.kind, took_ms);
+	if (result <= OUTCOME_REFUSED && x->config->rescue_targets)
+		known_requests_add_answer(&x->ctx->outcomes->shared->known, marks_of_request(x));
 	if (outcome->is_recorded)
 		return;
 	outcome->is_recorded = true;
@@ -157,10 +219,15 @@ static void on_stall_timer(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (x->outcome->body == BODY_STREAM)
+	if (x->outcome->body == BODY_STREAM) {
 		record_answer(x, x->outcome->header_ms);
-	else if (outcome_is_waiting(x) && !x->is_rescued_out)
+	} else if (outcome_is_waiting(x)) {
+		if (x->outcome->sample.is_forwarded)
+			outcome_on_harm(x);
 		record_stall(x);
+		if (x->config->rescue_targets)
+			repeat_on_stall(x);
+	}
 }
 
 /* Server-sent events, and RFC 7240's `Prefer: wait`. */
@@ -181,6 +248,19 @@ static bool expects_to_wait(const struct http_head *request)
 static bool may_stall(const struct exchange *x)
 {
 	return x->service->conf->stall_timeout_ms && !expects_to_wait(x->request);
+}
+
+int64_t outcome_slow_ms(const struct exchange *x)
+{
+	return may_stall(x) && !is_long_poll(x) ? x->service->conf->stall_timeout_ms / SLOW_DIVISOR
+						: 0;
+}
+
+int64_t outcome_patience_ms(const struct exchange *x)
+{
+	return may_stall(x)
+		       ? MAX(x->service->conf->stall_timeout_ms, PEAK_FACTOR * outcome_peak_ms(x))
+		       : 0;
 }
 
 /* ---- overdue requests, and pauses in the body ---- */
@@ -277,21 +357,27 @@ static void begin_waiting(struct exchange *x)
 	outcome->sample.min_slow_ms = (uint32_t)(x->service->conf->stall_timeout_ms / SLOW_DIVISOR);
 	loop_timer_set(&outcome->progress,
 		       mono_add_ms(outcome->waits_since, overdue_after_ms(usual_ms)));
-	loop_timer_set(&outcome->stall,
-		       mono_add_ms(outcome->waits_since, MAX(x->service->conf->stall_timeout_ms,
-							     PEAK_FACTOR * usual_ms)));
+	loop_timer_set(&outcome->stall, mono_add_ms(outcome->waits_since, outcome_patience_ms(x)));
 }
 
-void outcome_on_origin(struct exchange *x)
+static void track_outcome(struct exchange *x, bool is_decisive)
 {
-	if (x->needs_origin || x->is_rescued_out)
-		return;
 	x->needs_origin = true;
 	float weight = sampled_weight(x, OUTCOME_ORIGIN);
-	if (weight == 0 || !(x->outcome = ARENA_NEW(x->arena, struct outcome_tracker)))
+	if (weight == 0 && !is_decisive)
 		return;
-	x->outcome->sample = build_outcome_sample(x, OUTCOME_ORIGIN, weight);
-	set_request_kind(&x->outcome->sample, x->request);
+	struct outcome_tracker *outcome = ARENA_NEW(x->arena, struct outcome_tracker);
+	if (!outcome)
+		return;
+	const struct order_keys keys = keys_of_request(x);
+
+	x->outcome = outcome;
+	outcome->sample = build_outcome_sample(x, OUTCOME_ORIGIN, weight);
+	outcome->sample.kind = keys.kind;
+	outcome->sample.directory = keys.directory;
+	outcome->sample.is_extra = weight == 0;
+	outcome->sample.is_read = http_method_is_safe(x->request->method);
+	outcome->sample.is_safe = rescue_out_can_repeat(x);
 	x->outcome->waits_since = x->outcome->paused_since = MONO_NEVER;
 	loop_timer_init(&x->outcome->progress, x->ctx->loop, on_progress_timer, x);
 	loop_timer_init(&x->outcome->stall, x->ctx->loop, on_stall_timer, x);
@@ -299,11 +385,110 @@ void outcome_on_origin(struct exchange *x)
 		begin_waiting(x);
 }
 
+void outcome_on_origin(struct exchange *x)
+{
+	if (!x->needs_origin && !x->is_rescued_out)
+		track_outcome(x, false);
+}
+
 void outcome_on_origin_failure(struct exchange *x)
 {
-	if (x->outcome)
-		record_outcome(x, OUTCOME_ERROR, 0);
+	if (!x->outcome)
+		return;
+	x->outcome->sample.is_unsent = true;
+	record_outcome(x, OUTCOME_ERROR, 0);
 }
+
+/* ---- experiments ---- */
+
+struct order outcome_order(const struct exchange *x)
+{
+	return outcome_has_orders(x)
+		       ? orders_find(&x->ctx->outcomes->shared->orders, keys_of_request(x))
+		       : (struct order){ 0 };
+}
+
+void outcome_on_trial(struct exchange *x, bool is_decisive)
+{
+	if (!x->needs_origin)
+		track_outcome(x, is_decisive);
+}
+
+void outcome_on_forward(struct exchange *x, bool is_decisive)
+{
+	outcome_on_trial(x, is_decisive);
+	if (x->outcome)
+		x->outcome->sample.is_forwarded = true;
+}
+
+void outcome_on_forward_undone(struct exchange *x, bool was_declined)
+{
+	if (!x->outcome)
+		return;
+	struct outcome_sample sample = x->outcome->sample;
+
+	sample.repeat = REPEAT_DECLINED;
+	sample.weight = 0;
+	if (was_declined)
+		send_outcome_sample(x, sample);
+	x->outcome->sample.is_forwarded = false;
+}
+
+bool outcome_allows_repeat(const struct exchange *x)
+{
+	if (outcome_order(x).course == COURSE_BACK_OFF)
+		return false;
+	return outcome_rate_allows_repeat(outcome_rate_of(x, OUTCOME_ORIGIN),
+					  outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
+}
+
+void outcome_on_repeat(struct exchange *x, unsigned status)
+{
+	struct outcome_tracker *outcome = x->outcome;
+
+	if (!outcome)
+		return;
+	outcome->is_repeating = true;
+	outcome->is_racing = !status;
+	if (outcome->is_racing)
+		return;
+	loop_timer_stop(&outcome->stall);
+	outcome->sample.result = outcome_of_status(status);
+	outcome->sample.is_busy = status == 503;
+	outcome->header_ms = outcome_waited_ms(x);
+}
+
+void outcome_on_repeat_end(struct exchange *x, enum outcome_repeat result)
+{
+	struct outcome_tracker *outcome = x->outcome;
+
+	if (result == REPEAT_FAILED)
+		outcome_rate_add_failed_repeat(outcome_rate_of(x, OUTCOME_ORIGIN),
+					       outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
+	if (!outcome)
+		return;
+	outcome->sample.repeat = result;
+	if (!outcome->is_racing)
+		record_answer(x, outcome->header_ms);
+	else if (result == REPEAT_SERVED)
+		record_outcome(x, OUTCOME_ABANDONED, outcome_waited_ms(x));
+	outcome->is_repeating = false;
+}
+
+void outcome_on_harm(const struct exchange *x)
+{
+	if (x->ctx->outcomes)
+		known_requests_add_harm(&x->ctx->outcomes->shared->known, marks_of_request(x),
+					outcome_second(x));
+}
+
+bool outcome_may_be_fatal(const struct exchange *x)
+{
+	return x->ctx->outcomes && known_requests_is_fatal(&x->ctx->outcomes->shared->known,
+							   marks_of_request(x), outcome_second(x));
+}
+
+/* ---- the response ---- */
 
 void outcome_on_stale_if_error(struct exchange *x)
 {
@@ -342,10 +527,10 @@ void outcome_on_client_close(struct exchange *x)
 static enum outcome_result result_of_head(const struct exchange *x, const struct http_head *head)
 {
 	if (x->is_local && x->reason != REASON_DONE)
-		return result_of_status(reason_status(x->reason));
+		return outcome_of_status(reason_status(x->reason));
 	if (x->is_head_only && head->status == 200 && http_head_is_grpc(head))
 		return result_of_grpc_status(head);
-	return result_of_status(head->status);
+	return outcome_of_status(head->status);
 }
 
 /* Steering gets the responses that the edge has served or failed by itself. A configured response
@@ -358,7 +543,8 @@ static void sample_edge_response(struct exchange *x, const struct http_head *hea
 	bool is_own_failure = x->is_local && x->reason != REASON_DONE &&
 			      x->reason != REASON_DRILL && x->reason != REASON_NOT_CACHED;
 
-	if (result == OUTCOME_ERROR && (x->is_local || !x->is_rescued_out))
+	if (result == OUTCOME_ERROR &&
+	    (x->is_local || !x->is_rescued_out || rescue_out_is_experiment(x)))
 		sample.result = OUTCOME_ERROR;
 	sample.is_unsteered =
 		x->needs_origin || x->needs_peer || x->is_rescued_out || x->primary ||
@@ -384,6 +570,7 @@ int outcome_on_head(struct exchange *x, const struct http_head *head)
 	stop_progress_timer(x);
 	watch_body(x, head);
 	outcome->sample.result = result_of_head(x, head);
+	outcome->sample.is_busy = head->status == 503;
 	if (outcome->sample.result != OUTCOME_ANSWERED || x->is_head_only || x->is_local ||
 	    x->upgrade.len || (!head->has_length && expects_to_wait(x->request))) {
 		record_answer(x, outcome->header_ms);
@@ -411,7 +598,7 @@ void outcome_on_finish(struct exchange *x)
 		return;
 	if (x->reason == REASON_CLIENT_GONE)
 		outcome_on_client_close(x);
-	if (outcome->body && result_of_status(reason_status(x->reason)) == OUTCOME_ERROR)
+	if (outcome->body && outcome_of_status(reason_status(x->reason)) == OUTCOME_ERROR)
 		record_outcome(x, OUTCOME_BROKEN, 0);
 	else if (outcome->body == BODY_STREAM)
 		record_answer(x, outcome->header_ms);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * edge_health: connects the simulator to the rules that judge requests. It calls edge/outcome/, and
- * models what needs an exchange or the metrics registry: error_steering_sample.c, load_report.c,
- * usual_file.c, edge_problems.c and gtm_problems.c.
+ * models what needs an exchange or the metrics registry: rescue_out.c, repeat.c,
+ * error_steering_sample.c, load_report.c, usual_file.c, edge_problems.c and gtm_problems.c.
  */
 #include "cluster/latency/rtt_digest_codec.h"
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/rng.h"
@@ -14,18 +15,32 @@
 #include "tests/sim/health/world.h"
 
 enum { STALL_MS = 3000, STATUS_PERIOD_S = 2, GRPC_FIRST_SERVER_ERROR = 13 };
-enum { NOTE_KEYS };                    /* of a request */
-enum { NOTE_WEIGHT, NOTE_STALLED_MS }; /* of an attempt */
+
+/* In a request's notes. */
+struct request_state {
+	uint32_t kind, directory;
+	enum { PLAIN, FORWARDED, TRIAL, UNSENT } course;
+	bool is_decisive, has_sought, was_declined, has_ended_repeat;
+	struct tracker {
+		float weight;
+		uint16_t stalled_ms, took_ms;
+		uint8_t result;
+		bool is_tracked, is_busy, is_racing;
+	} tracker;
+};
+_Static_assert(sizeof(struct request_state) <= sizeof((struct request){}.note), "it fits");
 
 struct edge_state {
-	struct outcome_windows windows;
-	struct path_times times;
+	struct outcomes shared;
+	struct outcome_rate rates[N_OUTCOME_CLASSES];
 	struct rng rng;
 	uint32_t service;
-	double n_now[N_OUTCOME_CLASSES], n_before[N_OUTCOME_CLASSES];
 	double n_requests, load_rps;
 	struct error_report report;
 	enum problem_severity status;
+	int flush_ms;
+	size_t n_batched;
+	struct outcome_sample batch[OUTCOME_BATCH];
 };
 
 void edge_health_start(struct world *w, struct member *edge)
@@ -34,18 +49,20 @@ void edge_health_start(struct world *w, struct member *edge)
 	MUST(edge->health);
 	rng_seed(&edge->health->rng, w->scenario->seed + (uint64_t)edge->index);
 	edge->health->service = error_service_key(SERVICE);
+	edge->health->shared.windows.orders = &edge->health->shared.orders;
 	edge->health->report.is_present = true;
 }
 
 void edge_health_stop(struct member *edge)
 {
-	outcome_windows_fini(&edge->health->windows);
+	outcome_windows_fini(&edge->health->shared.windows);
 	free(edge->health);
 }
 
 void edge_health_restart(struct world *w, struct member *edge, bool keeps_disk)
 {
-	const struct usual saved = *outcome_windows_usual(&edge->health->windows, SERVICE, true);
+	const struct usual saved =
+		*outcome_windows_usual(&edge->health->shared.windows, SERVICE, true);
 
 	edge_health_stop(edge);
 	edge_health_start(w, edge);
@@ -53,53 +70,46 @@ void edge_health_restart(struct world *w, struct member *edge, bool keeps_disk)
 		const struct usual_kind *kind = i < USUAL_KINDS ? &saved.kinds[i] : &saved.any;
 
 		if (usual_is_settled(kind))
-			usual_restore(outcome_windows_usual(&edge->health->windows, SERVICE, true),
-				      (struct usual_kind){ kind->key, kind->n_answers,
-							   .mean_ms = kind->mean_ms,
-							   .odd_share = kind->odd_share });
+			usual_restore(
+				outcome_windows_usual(&edge->health->shared.windows, SERVICE, true),
+				(struct usual_kind){ kind->key, kind->n_answers,
+						     .mean_ms = kind->mean_ms,
+						     .odd_share = kind->odd_share });
 	}
 }
 
 void edge_health_reload(struct world *w, struct member *edge)
 {
 	(void)w;
-	memset(edge->health->n_before, 0, sizeof(edge->health->n_before));
+	memset(edge->health->rates, 0, sizeof(edge->health->rates));
 }
 
-/* ---- rescue ---- */
+/* ---- samples ---- */
 
-int edge_health_route(struct world *w, struct member *edge, struct request *request)
+static void flush_samples(const struct world *w, struct edge_state *h)
 {
-	unsigned forward = w->regions[edge->region].row.forward;
-
-	if (edge->is_ejected && !forward && !request->declined)
-		return edge->region;
-	if (edge->is_ejected || request->declined ||
-	    (forward && rng_below(&edge->health->rng, RESCUE_FORWARD_ALL) < forward))
-		return exchange_next_target(w, edge, request);
-	return HOME;
+	if (!h->n_batched || w->now_ms < h->flush_ms)
+		return;
+	outcome_windows_add(&h->shared.windows, h->batch, h->n_batched);
+	h->n_batched = 0;
 }
 
-int edge_health_repeat(struct world *w, struct member *edge, struct request *request,
-		       const struct attempt *local)
+static void add_sample(const struct world *w, struct edge_state *h,
+		       const struct outcome_sample *sample)
 {
-	return local->result.has_no_origin ? exchange_next_target(w, edge, request) : HOME;
+	flush_samples(w, h);
+	if (!h->n_batched)
+		h->flush_ms = w->now_ms + OUTCOME_FLUSH_MS;
+	if (h->n_batched < OUTCOME_BATCH)
+		h->batch[h->n_batched++] = *sample;
 }
-
-bool edge_health_accepts(struct world *w, struct member *edge, const struct request *request)
-{
-	(void)request;
-	return !edge->is_ejected && !w->regions[edge->region].row.forward;
-}
-
-/* ---- sampling ---- */
 
 /* Returns the sample's weight, or 0. */
-static float sampled_weight(struct edge_state *h, const struct request *request,
-			    enum outcome_class class)
+static float sampled_weight(const struct world *w, struct edge_state *h,
+			    const struct request *request, enum outcome_class class)
 {
-	h->n_now[class] += request->weight;
-	double n = MAX(h->n_now[class], h->n_before[class]) / request->weight;
+	outcome_rate_add(&h->rates[class], (uint32_t)w->now_s);
+	double n = MAX(h->rates[class].n, h->rates[class].n_before);
 
 	if (n <= ERROR_SAMPLES_PER_S)
 		return request->weight;
@@ -108,60 +118,91 @@ static float sampled_weight(struct edge_state *h, const struct request *request,
 		       : 0;
 }
 
-static struct outcome_sample sample_of(const struct edge_state *h, struct request *request,
-				       const struct attempt *attempt)
+static struct request_state *state_of(struct request *request)
 {
-	if (!request->note[NOTE_KEYS]) {
+	struct request_state *state = (void *)request->note;
+
+	if (!state->kind) {
 		const struct span path = span_of(request->path, request->path_len);
 		uint64_t seed = hash_fixed(span_str(request->host), (uint8_t)request->method[0]);
 
-		request->note[NOTE_KEYS] =
-			(uint64_t)error_kind_key(path_times_directory(path, seed)) << 32 |
-			error_kind_key(path_times_pattern(path, SPAN_NONE, seed));
+		state->directory = error_kind_key(path_times_directory(path, seed));
+		state->kind = error_kind_key(path_times_pattern(path, SPAN_NONE, seed));
 	}
+	return state;
+}
+
+static struct tracker *tracker_of(struct request *request, struct attempt *attempt)
+{
+	return attempt->kind == ATTEMPT_GUEST ? (void *)attempt->note : &state_of(request)->tracker;
+}
+
+static struct request_marks marks_of(struct request *request)
+{
+	uint32_t kind = state_of(request)->kind;
+
+	return (struct request_marks){ { hash_fixed(span_of(request->path, request->path_len),
+						    kind),
+					 hash_fixed(SPAN_NONE, kind) } };
+}
+
+static bool may_be_fatal(const struct world *w, const struct edge_state *h, struct request *request)
+{
+	return known_requests_is_fatal(&h->shared.known, marks_of(request), (uint32_t)w->now_s);
+}
+
+static void note_harm(const struct world *w, struct edge_state *h, struct request *request)
+{
+	if (w->scenario->has_rescue)
+		known_requests_add_harm(&h->shared.known, marks_of(request), (uint32_t)w->now_s);
+}
+
+static int peak_ms(const struct edge_state *h, struct request *request)
+{
+	return (int)path_times_peak_ms(&h->shared.times, state_of(request)->kind);
+}
+
+static int patience_ms(const struct edge_state *h, struct request *request)
+{
+	return MAX((int)STALL_MS, PEAK_FACTOR * peak_ms(h, request));
+}
+
+static struct outcome_sample sample_of(const struct world *w, const struct edge_state *h,
+				       struct request *request, const struct tracker *tracker)
+{
+	const struct request_state *state = state_of(request);
+
 	return (struct outcome_sample){
 		.service = h->service,
+		.result = tracker->result,
 		.network = error_network_key(dice_u64(request->ip, 0)),
-		.kind = (uint32_t)request->note[NOTE_KEYS],
-		.directory = (uint32_t)(request->note[NOTE_KEYS] >> 32),
+		.kind = state->kind,
+		.directory = state->directory,
+		.took_ms = tracker->took_ms,
 		.min_slow_ms = STALL_MS / SLOW_DIVISOR,
-		.stalled_ms = (uint32_t)attempt->note[NOTE_STALLED_MS],
-		.weight = (float)attempt->note[NOTE_WEIGHT] / 1000,
+		.stalled_ms = tracker->stalled_ms,
+		.is_read = request->is_safe,
+		.is_safe = request->is_safe,
+		.is_long_poll = peak_ms(h, request) >= LONG_POLL_S * MS_PER_S,
+		.is_busy = tracker->is_busy,
+		.may_be_fatal = tracker->result != OUTCOME_ANSWERED && may_be_fatal(w, h, request),
+		.is_forwarded = tracker == &state->tracker && state->course == FORWARDED,
+		.is_extra = tracker->weight <= 0,
+		.weight = tracker->weight,
 	};
 }
 
-static bool is_elsewhere(const struct attempt *attempt)
+static void send_sample(const struct world *w, struct edge_state *h, struct request *request,
+			const struct tracker *tracker, enum outcome_repeat repeat)
 {
-	return attempt->kind == ATTEMPT_FORWARD || attempt->kind == ATTEMPT_REPEAT;
-}
-
-void edge_health_begin(struct world *w, struct member *edge, struct request *request,
-		       struct attempt *attempt)
-{
-	struct edge_state *h = edge->health;
-
-	(void)w;
-	if (attempt->kind == ATTEMPT_LOCAL || attempt->kind == ATTEMPT_FORWARD)
-		h->n_requests += request->weight;
-	if (is_elsewhere(attempt) || request->is_hit)
+	if (!tracker->is_tracked)
 		return;
-	attempt->note[NOTE_WEIGHT] = (uint64_t)(1000 * sampled_weight(h, request, OUTCOME_ORIGIN));
-	if (!attempt->note[NOTE_WEIGHT])
-		return;
-	int64_t peak_ms = path_times_peak_ms(&h->times, sample_of(h, request, attempt).kind);
-	attempt->alarm_ms = MAX((int)STALL_MS, PEAK_FACTOR * (int)peak_ms);
-}
+	struct outcome_sample sample = sample_of(w, h, request, tracker);
 
-void edge_health_waiting(struct world *w, struct member *edge, struct request *request,
-			 struct attempt *attempt)
-{
-	struct outcome_sample sample = sample_of(edge->health, request, attempt);
-
-	(void)w;
-	sample.result = OUTCOME_STALLED;
-	sample.took_ms = (uint32_t)attempt->result.took_ms;
-	attempt->note[NOTE_STALLED_MS] = sample.took_ms;
-	outcome_windows_add(&edge->health->windows, &sample, 1);
+	sample.repeat = repeat;
+	sample.is_unsent =
+		tracker == &state_of(request)->tracker && state_of(request)->course == UNSENT;
+	add_sample(w, h, &sample);
 }
 
 static enum outcome_result outcome_of(const struct result *result)
@@ -175,48 +216,262 @@ static enum outcome_result outcome_of(const struct result *result)
 	return result->status >= 400 || result->grpc_status ? OUTCOME_REFUSED : OUTCOME_ANSWERED;
 }
 
-static void sample_origin(struct edge_state *h, struct request *request,
-			  const struct attempt *attempt)
-{
-	struct outcome_sample sample = sample_of(h, request, attempt);
+/* ---- rescue ---- */
 
-	sample.result = outcome_of(&attempt->result);
-	sample.took_ms = (uint32_t)attempt->result.took_ms;
-	if (sample.result == OUTCOME_ABANDONED &&
-	    sample.took_ms < MAX((int64_t)ABANDONED_MS,
-				 PEAK_FACTOR * path_times_peak_ms(&h->times, sample.kind)))
+static struct order order_of(const struct edge_state *h, struct request *request)
+{
+	if (!orders_exist(&h->shared.orders))
+		return (struct order){ 0 };
+	const struct request_state *state = state_of(request);
+
+	return orders_find(&h->shared.orders,
+			   (struct order_keys){ h->service, state->kind, state->directory });
+}
+
+static int next_target(struct world *w, struct member *edge, struct request *request)
+{
+	state_of(request)->has_sought = true;
+	if (edge->is_ejected && !w->regions[edge->region].row.forward && !request->declined)
+		return edge->region;
+	int target = exchange_next_target(w, edge, request);
+
+	state_of(request)->was_declined = target == HOME && request->declined;
+	return target;
+}
+
+static bool is_experiment(const struct request_state *state)
+{
+	return state->has_sought && state->course != UNSENT;
+}
+
+static bool may_experiment(const struct world *w, const struct member *edge)
+{
+	return !rescue_row_is_active(&w->regions[edge->region].row) &&
+	       !w->scenario->is_active_passive;
+}
+
+int edge_health_route(struct world *w, struct member *edge, struct request *request)
+{
+	struct edge_state *h = edge->health;
+
+	flush_samples(w, h);
+	if (request->is_hit || !may_experiment(w, edge))
+		return HOME;
+	if (request->declined)
+		return next_target(w, edge, request);
+	const struct order order = order_of(h, request);
+
+	if (!order.key || may_be_fatal(w, h, request))
+		return HOME;
+	struct request_state *state = state_of(request);
+	enum order_step step = orders_follow(&h->shared.orders, order, request->is_safe,
+					     (uint32_t)rng_below(&h->rng, ORDER_ALL));
+
+	if (step == ORDER_STAY)
+		return HOME;
+	state->course = step == ORDER_FORWARD ? FORWARDED : TRIAL;
+	state->is_decisive =
+		step == ORDER_FORWARD ? order.course == COURSE_TRYING : !order.home_share;
+	return step == ORDER_FORWARD ? next_target(w, edge, request) : HOME;
+}
+
+static bool may_repeat(struct edge_state *h, struct request *request, const struct result *local)
+{
+	const struct request_state *state = state_of(request);
+	const struct order order = order_of(h, request);
+
+	if (!request->is_safe || state->has_sought)
+		return false;
+	if (state->course == TRIAL)
+		return true;
+	if (local->status && local->status < 500)
+		return false;
+	if (order.course == COURSE_AWAY)
+		return RULE(repeat_late_reads) || local->status;
+	if (!local->status || order.course == COURSE_BACK_OFF)
+		return false;
+	return outcome_rate_allows_repeat(&h->rates[OUTCOME_ORIGIN],
+					  peak_ms(h, request) != PATH_TIME_UNKNOWN);
+}
+
+int edge_health_repeat(struct world *w, struct member *edge, struct request *request,
+		       const struct attempt *local)
+{
+	struct edge_state *h = edge->health;
+	struct request_state *state = state_of(request);
+	bool is_unsent =
+		local->result.has_no_origin || (local->result.has_died && request->is_safe);
+
+	if (request->declined)
+		return next_target(w, edge, request);
+	if (may_be_fatal(w, h, request))
+		return HOME;
+	if (is_unsent)
+		state->course = UNSENT;
+	else if (!may_experiment(w, edge) || !may_repeat(h, request, &local->result))
+		return HOME;
+	state->tracker.is_racing = !local->result.status;
+	return next_target(w, edge, request);
+}
+
+bool edge_health_accepts(struct world *w, struct member *edge, const struct request *request)
+{
+	struct request copy = *request;
+	const struct request_state *state = state_of(&copy);
+
+	flush_samples(w, edge->health);
+	if (edge->is_ejected || w->regions[edge->region].row.forward)
+		return false;
+	return !is_experiment(state) || !order_of(edge->health, &copy).is_failing;
+}
+
+/* ---- attempts ---- */
+
+void edge_health_begin(struct world *w, struct member *edge, struct request *request,
+		       struct attempt *attempt)
+{
+	struct edge_state *h = edge->health;
+
+	if (attempt->kind == ATTEMPT_LOCAL || attempt->kind == ATTEMPT_FORWARD)
+		h->n_requests += request->weight;
+	if (request->is_hit)
 		return;
-	if (sample.result <= OUTCOME_REFUSED)
-		path_times_add(&h->times, sample.kind, sample.took_ms);
-	outcome_windows_add(&h->windows, &sample, 1);
+	struct request_state *state = state_of(request);
+	struct tracker *tracker = tracker_of(request, attempt);
+	bool is_guest = attempt->kind == ATTEMPT_GUEST;
+
+	if (attempt->kind == ATTEMPT_REPEAT && state->course != UNSENT && !tracker->is_racing)
+		attempt->alarm_ms = patience_ms(h, request);
+	if (attempt->kind == ATTEMPT_REPEAT || (is_guest && is_experiment(state)) ||
+	    (attempt->kind == ATTEMPT_FORWARD && state->course != FORWARDED))
+		return;
+	tracker->weight = sampled_weight(w, h, request, OUTCOME_ORIGIN);
+	tracker->is_tracked = tracker->weight > 0 || (state->is_decisive && !is_guest);
+	if (attempt->kind == ATTEMPT_LOCAL && state->course == FORWARDED) {
+		struct tracker refusal = { .is_tracked =
+						   tracker->is_tracked && state->was_declined };
+
+		if (refusal.is_tracked) {
+			struct outcome_sample sample = sample_of(w, h, request, &refusal);
+
+			sample.is_forwarded = true;
+			sample.repeat = REPEAT_DECLINED;
+			add_sample(w, h, &sample);
+		}
+		state->course = PLAIN;
+		state->was_declined = false;
+	}
+	if (tracker->is_tracked)
+		attempt->alarm_ms = patience_ms(h, request);
+	if (!is_guest && state->course == TRIAL && request->is_safe && RULE(repeat_late_reads) &&
+	    peak_ms(h, request) < LONG_POLL_S * MS_PER_S)
+		attempt->alarm_ms = STALL_MS / SLOW_DIVISOR;
+}
+
+static void end_repeat(struct world *w, struct edge_state *h, struct request *request,
+		       enum outcome_repeat result)
+{
+	struct request_state *state = state_of(request);
+
+	if (state->has_ended_repeat)
+		return;
+	state->has_ended_repeat = true;
+	if (result == REPEAT_FAILED)
+		outcome_rate_add_failed_repeat(&h->rates[OUTCOME_ORIGIN],
+					       peak_ms(h, request) != PATH_TIME_UNKNOWN);
+	send_sample(w, h, request, &state->tracker, result);
+}
+
+void edge_health_waiting(struct world *w, struct member *edge, struct request *request,
+			 struct attempt *attempt)
+{
+	struct edge_state *h = edge->health;
+	struct tracker *tracker = tracker_of(request, attempt);
+
+	if (attempt->kind == ATTEMPT_REPEAT) {
+		end_repeat(w, h, request, REPEAT_FAILED);
+		return;
+	}
+	tracker->took_ms = (uint16_t)attempt->result.took_ms;
+	if (attempt->result.took_ms < STALL_MS) { /* a trial is late */
+		attempt->alarm_ms = patience_ms(h, request);
+		return;
+	}
+	if (attempt->kind == ATTEMPT_FORWARD)
+		note_harm(w, h, request);
+	tracker->result = OUTCOME_STALLED;
+	send_sample(w, h, request, tracker, REPEAT_NONE);
+	tracker->stalled_ms = tracker->took_ms;
+}
+
+static void sample_response(struct world *w, struct edge_state *h, struct request *request,
+			    const struct attempt *last)
+{
+	bool is_elsewhere = (last->kind == ATTEMPT_FORWARD || last->kind == ATTEMPT_REPEAT) &&
+			    !is_experiment(state_of(request));
+	const struct outcome_sample sample = {
+		.service = h->service,
+		.class = OUTCOME_EDGE,
+		.result = last->result.status >= 500 && !is_elsewhere ? OUTCOME_ERROR
+								      : OUTCOME_ANSWERED,
+		.network = error_network_key(dice_u64(request->ip, 0)),
+		.is_unsteered = !request->is_hit || is_elsewhere,
+		.weight = last->result.status ? sampled_weight(w, h, request, OUTCOME_EDGE) : 0,
+	};
+
+	if (sample.weight > 0)
+		add_sample(w, h, &sample);
+}
+
+void edge_health_end(struct world *w, struct member *edge, struct request *request,
+		     struct attempt *attempt)
+{
+	struct edge_state *h = edge->health;
+	struct tracker *tracker = tracker_of(request, attempt);
+	enum outcome_result result = outcome_of(&attempt->result);
+
+	if (attempt->result.has_died && attempt->kind != ATTEMPT_FORWARD &&
+	    attempt->kind != ATTEMPT_REPEAT)
+		note_harm(w, h, request);
+	if (tracker->is_tracked && result <= OUTCOME_REFUSED && w->scenario->has_rescue)
+		known_requests_add_answer(&h->shared.known, marks_of(request));
+	if (attempt->kind == ATTEMPT_REPEAT)
+		return;
+	tracker->result = (uint8_t)result;
+	tracker->took_ms = (uint16_t)attempt->result.took_ms;
+	tracker->is_busy = attempt->result.status == 503;
+	tracker->is_racing = false;
+	if (result == OUTCOME_ABANDONED &&
+	    tracker->took_ms < MAX((int)ABANDONED_MS, PEAK_FACTOR * peak_ms(h, request)))
+		tracker->is_tracked = false;
+	if (tracker->is_tracked && result <= OUTCOME_REFUSED && attempt->kind != ATTEMPT_FORWARD)
+		path_times_add(&h->shared.times, state_of(request)->kind, tracker->took_ms);
+	if (attempt->kind == ATTEMPT_GUEST && !is_experiment(state_of(request))) {
+		send_sample(w, h, request, tracker, REPEAT_NONE);
+		sample_response(w, h, request, attempt);
+	}
 }
 
 void edge_health_done(struct world *w, struct member *edge, struct request *request,
 		      const struct attempt *last)
 {
 	struct edge_state *h = edge->health;
-	const struct outcome_sample sample = {
-		.service = h->service,
-		.class = OUTCOME_EDGE,
-		.result = last->result.status >= 500 && !is_elsewhere(last) ? OUTCOME_ERROR
-									    : OUTCOME_ANSWERED,
-		.network = error_network_key(dice_u64(request->ip, 0)),
-		.is_unsteered = !request->is_hit || is_elsewhere(last),
-		.weight = last->result.status ? sampled_weight(h, request, OUTCOME_EDGE) : 0,
-	};
+	struct request_state *state = state_of(request);
+	enum outcome_result there = outcome_of(&last->result);
 
-	(void)w;
-	if (sample.weight > 0)
-		outcome_windows_add(&h->windows, &sample, 1);
-}
-
-void edge_health_end(struct world *w, struct member *edge, struct request *request,
-		     struct attempt *attempt)
-{
-	if (attempt->note[NOTE_WEIGHT])
-		sample_origin(edge->health, request, attempt);
-	if (attempt->kind == ATTEMPT_GUEST)
-		edge_health_done(w, edge, request, attempt);
+	sample_response(w, h, request, last);
+	if (last->kind != ATTEMPT_REPEAT || state->course == UNSENT) {
+		send_sample(w, h, request, &state->tracker,
+			    state->was_declined && state->course != UNSENT ? REPEAT_DECLINED
+									   : REPEAT_NONE);
+		return;
+	}
+	if (state->tracker.is_racing)
+		state->tracker.result = OUTCOME_ABANDONED;
+	if (there == OUTCOME_REFUSED && state->course == TRIAL)
+		end_repeat(w, h, request, REPEAT_NONE);
+	else
+		end_repeat(w, h, request, there > OUTCOME_REFUSED ? REPEAT_FAILED : REPEAT_SERVED);
 }
 
 /* ---- status ---- */
@@ -226,9 +481,12 @@ static void update_status(struct edge_state *h)
 	static const enum problem_severity severities[] = { PROBLEM_INFO, PROBLEM_WARNING,
 							    PROBLEM_CRITICAL };
 	enum impact worst = IMPACT_NONE;
+	const char *label;
 
 	for (enum failure_kind i = 0; i < N_FAILURE_KINDS; i++)
-		worst = MAX(worst, outcome_windows_impact(&h->windows, SERVICE, i));
+		worst = MAX(worst, outcome_windows_impact(&h->shared.windows, SERVICE, i));
+	if (outcome_windows_hides_fault(&h->shared.windows, SERVICE, &label))
+		worst = MAX(worst, IMPACT_WARNING);
 	h->status = severities[worst];
 }
 
@@ -290,21 +548,16 @@ void edge_health_tick(struct world *w, struct member *edge)
 
 	h->load_rps = request_rate_smooth(h->load_rps, h->n_requests);
 	h->n_requests = 0;
-	memcpy(h->n_before, h->n_now, sizeof(h->n_now));
-	memset(h->n_now, 0, sizeof(h->n_now));
-	const struct view *view = w->n_views ? cluster_view(w, edge) : NULL;
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		if (view->members[i].errors && member_is_known_live(&view->members[i]))
-			outcome_windows_watch(&h->windows, view->members[i].errors);
-	}
+	flush_samples(w, h);
 	h->report.n_rows = 0;
-	if (outcome_windows_count(&h->windows, SERVICE, &counts) && !edge->origins_are_down) {
+	if (outcome_windows_count(&h->shared.windows, SERVICE, &counts) &&
+	    !edge->origins_are_down) {
 		counts.load_rps = (uint32_t)lround(h->load_rps);
 		error_report_add_row(&h->report, &counts);
 	}
 	if ((w->now_s + edge->index) % STATUS_PERIOD_S == 0)
 		update_status(h);
-	outcome_windows_advance(&h->windows);
+	outcome_windows_advance(&h->shared.windows);
 }
 
 void edge_health_publish(const struct member *edge, struct view *view, struct view_member *to)

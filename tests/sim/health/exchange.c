@@ -327,8 +327,8 @@ static void end_leg(struct world *w, struct flight *f, struct leg *leg, int took
 	const struct result *r = &f->result;
 
 	leg->attempt.result =
-		(struct result){ r->ending,           r->status,        r->grpc_status,
-				 r->is_trailers_only, r->has_no_origin, took_ms };
+		(struct result){ r->ending,        r->status, r->grpc_status, r->is_trailers_only,
+				 r->has_no_origin, took_ms,   r->has_died };
 	if (is_heard(leg))
 		edge_health_end(w, leg->edge, &f->request, &leg->attempt);
 }
@@ -343,15 +343,19 @@ static bool repeat(struct world *w, struct flight *f, bool is_waiting)
 	if (!to)
 		return false;
 	MUST(f->request.is_safe || f->entry.attempt.result.has_no_origin);
-	if (is_waiting) {
-		f->result = (struct result){ ENDING_CANCELLED };
-		end_leg(w, f, &f->entry, w->now_ms - f->began_ms);
+	const struct flight first = *f;
+
+	if (is_waiting)
 		note_place(w, f, to->region, false);
-	} else if (!f->result.harm) {
+	else if (!f->result.harm)
 		f->late_from_ms = w->now_ms; /* a usual error took its usual time */
-	}
 	f->request.attempt_dice = dice_u64(f->request.attempt_dice, DICE_REPEAT);
 	begin_attempt(w, f, ATTEMPT_REPEAT, to);
+	if (is_waiting && (f->end_ms >= first.end_ms || f->result.status >= 500)) {
+		*f = first; /* it wins the race */
+		f->is_away = true;
+		return false;
+	}
 	return true;
 }
 

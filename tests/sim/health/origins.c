@@ -121,6 +121,7 @@ void origins_serve(struct world *w, enum policy policy, const struct request *re
 		until_ms[origin] = w->now_ms + request->poison->poison.down_ms;
 		loads->blocks[region] = request->poison->poison.blocks;
 		*result = reset;
+		result->has_died = !loads->blocks[region];
 	}
 	if (loads->blocks[region] && until_ms[origin] > w->now_ms) {
 		result->took_ms += until_ms[origin] - w->now_ms;

@@ -80,11 +80,6 @@ CASES = {
     "no-spare-capacity": ("75% served", "reported"),
     "staggered-recovery": ("soon back", "reported"),
 }
-# These may fail until edges repeat requests.
-EXPECTED_FAILURES = {"all-500", "path-30", "path-90", "flapping", "shed-fifth-pollers"} | {
-    name + variant for variant in ("", "/defaults")
-    for name in ("hang-from-start", "night-polls", "posts-hang", "third-of-networks", "third-idle-peers", "six-kinds",
-                 "poison-crashes", "poison-blocks")}
 
 
 def simulate(args: argparse.Namespace, name: str, seeds: range, off: tuple[str, ...] = ()) -> list[Run]:
@@ -118,9 +113,8 @@ def run_cases(args: argparse.Namespace) -> bool:
         missed = missed_checks(name, runs)
         m = {key: statistics.median(run[key] for run in runs) for key in runs[0] if not isinstance(runs[0][key], str)}
         print(f"{name:30} {m['last_bad']:6.0f} s {m['late_failed']:8.1%} {m['peak_away']:10.0%} {m['peak_others_away']:7.0%}"
-              f" {m['last_away']:8.0f} s {m['status']:11.0f} s  " + ", ".join(f"NOT {c} in {n}" for c, n in missed.items())
-              + (" (may fail)" if name in EXPECTED_FAILURES else ""), flush=True)
-        is_right &= not missed or name in EXPECTED_FAILURES
+              f" {m['last_away']:8.0f} s {m['status']:11.0f} s  " + ", ".join(f"NOT {c} in {n}" for c, n in missed.items()), flush=True)
+        is_right &= not missed
     return is_right
 
 

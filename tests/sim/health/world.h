@@ -33,9 +33,8 @@ enum {
 
 enum ending {
 	ENDING_ANSWERED,
-	ENDING_GAVE_UP,   /* the client did */
-	ENDING_CUT,       /* within the body */
-	ENDING_CANCELLED, /* by the edge, which repeats the request */
+	ENDING_GAVE_UP, /* the client did */
+	ENDING_CUT,     /* within the body */
 };
 
 enum harm {
@@ -51,6 +50,7 @@ struct result {
 	bool is_trailers_only;
 	bool has_no_origin; /* the edge made the response, because it reached no origin */
 	int took_ms;
+	bool has_died; /* the origin closed the connection, and then refuses new ones */
 	/* For the world alone: */
 	int usual_ms;
 	enum harm harm;
@@ -371,7 +371,8 @@ void edge_health_end(struct world *w, struct member *edge, struct request *reque
 		     struct attempt *attempt);
 /* Called while the client has seen nothing of a local attempt: after each alarm (status 0), and
  * after response headers with a status from 400 on or a gRPC error. An unsafe request may be
- * repeated only if `has_no_origin`. The client gets the second result. */
+ * repeated only if `has_no_origin`. The client gets the second result, unless a local attempt that
+ * was still waiting ends first or better. Otherwise that attempt has no `end`. */
 int edge_health_repeat(struct world *w, struct member *edge, struct request *request,
 		       const struct attempt *local);
 /* The client has the result of this attempt. */

@@ -59,7 +59,8 @@ static void add_sample(struct world_traffic *traffic, struct region *region, int
 			.kind = error_kind_key(hash_fixed(SPAN_NONE, path)),
 			.directory = 2,
 			.took_ms = took_ms,
-			.min_slow_ms = SLOW_MS
+			.min_slow_ms = SLOW_MS,
+			.is_busy = region->faults.ratio <= 0 && errors_ratio(region) > 0
 		};
 }
 
@@ -80,20 +81,15 @@ static void sample_second(struct world_traffic *traffic, const double *odds, int
 	}
 }
 
-/* Each region counts the groups that failed anywhere in the last second. Returns true if any did.
- */
-static bool watch_failures(struct world_traffic *traffic, int at_s)
+static bool has_reported_failures(const struct world_traffic *traffic, int at_s)
 {
-	static struct error_report report = { .n_rows = 1 };
 	bool any = false;
 
 	for (size_t i = 0; i < N_PLACES; i++) {
 		const struct region *region = &traffic->regions[i];
 
-		report.rows[0] = region->told_errors[(size_t)at_s % ARRAY_LEN(region->told_errors)];
-		any |= report.rows[0].all.failures > 0;
-		for (size_t k = 0; report.rows[0].all.failures && k < N_PLACES; k++)
-			outcome_windows_watch(&traffic->regions[k].windows, &report);
+		any |= region->told_errors[(size_t)at_s % ARRAY_LEN(region->told_errors)]
+			       .all.failures > 0;
 	}
 	return any;
 }
@@ -102,7 +98,9 @@ static void report(struct region *region, int at_s)
 {
 	struct error_second *second = second_of(region, at_s);
 	struct error_counts counts = { 0 };
+	static struct orders no_workers;
 
+	region->windows.orders = &no_workers;
 	outcome_windows_add(&region->windows, second->samples, second->n);
 	second->n = 0;
 	(void)outcome_windows_count(&region->windows, "web", &counts);
@@ -125,7 +123,7 @@ static bool is_sampled(const struct world_traffic *traffic, const struct region 
 void errors_step(struct world_traffic *traffic)
 {
 	double odds[N_PLACES];
-	bool any = watch_failures(traffic, traffic->now_s);
+	bool any = has_reported_failures(traffic, traffic->now_s);
 
 	for (size_t i = 0; i < N_PLACES; i++)
 		any |= is_sampled(traffic, &traffic->regions[i]);
