@@ -187,6 +187,15 @@ def test_stale_if_error_applies_when_explicit_or_once_fresh(site1, route, fields
     assert set(bodies(collapse(site1, path, BROKEN, BROKEN))) == {"old"}
 
 
+def test_a_probe_without_a_proof_gets_fresh_responses_but_no_stale_ones(site1):
+    fresh, stale = site1.says(ok("old")), site1.says(ok("old", Age="100"), more="-stale")
+    for path in fresh, stale:
+        site1.get(path)
+        site1.origin.answers[path] = BROKEN
+    assert [site1.get(path, Meridian_Probe="1").status for path in (fresh, stale)] == [200, 500]
+    assert site1.get(stale).status == 200
+
+
 def test_the_leaders_stale_if_error_does_not_apply_to_waiters(site1):
     path = site1.says(ok("old", ETag='"1"', Age="100"), "nosie")
     site1.get(path)

@@ -15,6 +15,7 @@
 #include "edge/exchange/cache/slices.h"
 #include "edge/exchange/proxy/relay.h"
 #include "edge/exchange/rescue/rescue_out.h"
+#include "edge/exchange/route/probe_detect.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
@@ -523,7 +524,11 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 	if (!lookup_can_serve(x, found.object))
 		return lookup_pass(x, LOOKUP_PASS);
 	cache_object_expiry(found.object, &lifetime);
-	switch (reuse_check(&lifetime, lookup_now_s(x), lookup->directives)) {
+	enum reuse reuse = reuse_check(&lifetime, lookup_now_s(x), lookup->directives);
+	/* Anyone can claim to be a probe, so that skips no fresh response. */
+	if (reuse != REUSE_FRESH && probe_is_claimed(x))
+		return lookup_pass(x, LOOKUP_PASS);
+	switch (reuse) {
 	case REUSE_FRESH:
 		return lookup_serve(x, found.object, LOOKUP_HIT);
 	case REUSE_STALE:

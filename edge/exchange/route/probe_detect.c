@@ -51,6 +51,11 @@ void probe_detect(struct exchange *x)
 	http_head_remove_other(x->request, SPAN_LIT(PROBE_PROOF_HEADER));
 }
 
+bool probe_is_claimed(const struct exchange *x)
+{
+	return find_probe_header(x->request, SPAN_LIT(PROBE_HEADER));
+}
+
 enum close_reason probe_match_service(struct exchange *x)
 {
 	const struct http_header *header =

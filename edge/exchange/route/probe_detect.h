@@ -18,6 +18,8 @@ struct probe_trust {
 
 /* Sets `is_probe` and `is_check`. It removes a proof, and in a cluster also a client's header. */
 void probe_detect(struct exchange *x);
+/* True also without a proof, at a standalone edge. */
+bool probe_is_claimed(const struct exchange *x);
 /* For a probe whose `service` has been looked up. One that names a service gets 421 if its host has
  * only another service's "*", and 404 if the named service does not use this listener. */
 enum close_reason probe_match_service(struct exchange *x);
