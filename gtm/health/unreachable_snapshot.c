@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "cluster/model/rules.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -208,7 +209,7 @@ bool unreachable_is_lossy(const struct unreachable *set, const char *region, con
 			return false;
 		applies = is_lossy = false;
 	}
-	return true;
+	return RULE(keep_lossy_region);
 }
 
 static bool is_left_out_by(const struct unreachable *set, const struct addr *ip, uint64_t scope)

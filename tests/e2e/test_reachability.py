@@ -123,6 +123,20 @@ def test_the_default_probe_removes_an_address_that_never_worked_and_can_be_turne
         until(lambda: static.metric("gtm-1", "meridian_probe_address_targets") == 0, "nothing is probed", 90)
 
 
+def test_a_region_follows_the_share_of_its_addresses(static):
+    gtm, standby = static.gtms["gtm-1"], static.static[0]
+    servers = [f"127.{static.octet}.8.{number}" for number in range(1, 11)]
+    static.origins |= {ip: Origin(ip, ip, static.ports.http) for ip in (*servers[:3], standby)}
+    gtm.config["regions"] = [{"name": "main", "static_addresses": servers}, {"name": "control", "static_addresses": [standby]}]
+    steered(gtm)[0].update(regions=["main", "control"], answers=8,
+                           probe={"scheme": "http", "port": static.ports.http, "interval": "100ms", "timeout": "30s"})
+    gtm.write_config()
+    gtm.start()
+    until(lambda: records(static, "gtm-1", WWW) == set(servers[:3]), "three of ten keep the region up")
+    static.origins.pop(servers[0]).stop()
+    until(lambda: records(static, "gtm-1", WWW) == {standby}, "two of ten do not")
+
+
 def test_a_port_counts_only_for_the_names_that_serve_it(static):
     gtm, (first, second) = static.gtms["gtm-1"], static.static
     gtm.config["regions"] = [{"name": "control"}]
