@@ -238,15 +238,18 @@ static void on_try_writable(void *arg)
 		fetch_body_pump(fetch);
 }
 
+static void on_try_dropped(void *arg)
+{
+	fetch_survival_note_drop(OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND));
+}
+
 static void on_try_failed(void *arg, enum close_reason reason, bool untouched)
 {
 	struct fetch_try *try = OBJ_CAST(struct fetch_try, arg, FETCH_TRY_KIND);
 
 	try->requester = NULL;
 	if (try->state == FETCH_TRY_HEAD) {
-		/* A read on a reused connection counts as untouched, although it was sent. */
-		if (reason == REASON_ORIGIN_CLOSED &&
-		    (!untouched || http_method_is_safe(try->fetch->request->method)))
+		if (reason == REASON_ORIGIN_CLOSED && !untouched)
 			fetch_survival_note_drop(try);
 		fetch_try_failed(try, reason, untouched);
 		return;
@@ -270,6 +273,7 @@ const struct response_events fetch_response_events = {
 	.on_pipe = on_try_pipe,
 	.on_trailers = on_try_trailers,
 	.on_writable = on_try_writable,
+	.on_dropped = on_try_dropped,
 	.on_failed = on_try_failed,
 	.on_done = on_try_done,
 };

@@ -29,10 +29,11 @@ void fetch_survival_end(struct fetch *fetch)
 static void conclude_survival(struct fetch *fetch, bool is_alive)
 {
 	fetch_survival_end(fetch);
-	if (!is_alive) {
+	fetch->touched = true;
+	if (!is_alive)
 		fetch->reason = REASON_ORIGIN_DIED;
-		fetch->touched = true;
-	}
+	else if (retry_was_unsent(fetch->reason)) /* that was a later try */
+		fetch->reason = REASON_ORIGIN_CLOSED;
 	loop_defer_soon(fetch->ctx->loop, &fetch->task);
 }
 

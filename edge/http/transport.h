@@ -131,6 +131,9 @@ struct response_events {
 	/* As request_events.on_trailers; in the arena given to begin(). */
 	void (*on_trailers)(void *fetch, const struct http_head *trailers);
 	void (*on_writable)(void *fetch); /* there is space for request body bytes again */
+	/* Optional. on_failed follows as `unprocessed`, but the origin may have read the request.
+	 */
+	void (*on_dropped)(void *fetch);
 	/* The origin failed, before or after the head. `unprocessed`: nothing was sent, or a reused
 	 * connection closed before any response byte, so the request may be retried elsewhere. The
 	 * requester must not be called again. */

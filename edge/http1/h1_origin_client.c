@@ -149,6 +149,10 @@ static void h1c_fail(struct h1_client *client, enum close_reason reason)
 		     (!client->request_sent || http_method_is_idempotent(client->method));
 	bool untouched = stale || client->out.queue.n_written == 0;
 
+	/* A FIN acknowledges all that the origin has read. */
+	if (stale && client->out.queue.n_written && events->on_dropped &&
+	    !(client->eof && conn_unacked_bytes(client->conn)))
+		events->on_dropped(fetch);
 	conn_close(client->conn);
 	h1c_fini(client);
 	events->on_failed(fetch, reason, untouched);
@@ -454,6 +458,7 @@ static void h1c_on_input_end(struct h1_client *client, int r)
 		h1c_set_deadline(client);
 		return;
 	}
+	client->eof = r == CONN_EOF;
 	h1c_fail(client, REASON_ORIGIN_CLOSED);
 }
 
