@@ -153,6 +153,7 @@ static void on_probe_target(const struct reach_target *target, void *arg)
 	}
 	chosen->has_standby = has_standby;
 	chosen->region_name = update->request->regions[chosen->region].name;
+	list_target_name(update, entry->candidate, target);
 	if (target->endpoints && target->host_key)
 		list_host_address(update, target, entry);
 }

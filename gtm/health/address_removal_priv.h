@@ -45,6 +45,12 @@ struct probe_state {
 	double usual_rps; /* of its edge: a peak that decays */
 };
 
+/* One of the names that have a target. Those with edges or static addresses count as one. */
+struct name_listing {
+	struct name_listing *next;
+	struct target_group *name, *port; /* its targets, and those with the same port */
+};
+
 struct probed_target {
 	struct probed_target *next;
 	struct probe_state *entry;
@@ -52,7 +58,7 @@ struct probed_target {
 	const struct address_votes *votes;
 	struct target_group *address, *family, *service;
 	struct target_group *peers; /* the same probe: by port, or by layer and family */
-	struct target_group *port;  /* the default probe there, at the addresses of its name */
+	struct name_listing *names; /* of the default probe's connect */
 	struct target_group *edge;
 	struct target_group *paths; /* the cleartext and TLS probes of its family */
 	bool is_ignored, is_served, may_be_link, may_be_firewall, may_fail;
@@ -106,6 +112,9 @@ struct probe_state *probe_state_find(const struct address_removal *probes, uint6
 /* Never NULL: see `spare`. */
 struct target_group *target_group_get(struct probes_update *update, uint64_t key);
 
+/* Call it each time that `target` is listed. */
+void list_target_name(struct probes_update *update, struct probed_target *at,
+		      const struct reach_target *target);
 /* Call it for every probed target, before any is judged. */
 void join_target_groups(struct probes_update *update, struct probed_target *at);
 enum probe_verdict judge_target(const struct probes_update *update, struct probed_target *at);

@@ -84,14 +84,22 @@ static bool is_shut_out(const struct address_votes *votes)
 	return votes->all.n_failed > votes->all.n_ok && reach_is_connect_failure(votes->outcome);
 }
 
-static void join_default_probe(struct probes_update *update, struct probed_target *at)
+void list_target_name(struct probes_update *update, struct probed_target *at,
+		      const struct reach_target *target)
 {
-	const struct reach_endpoints *endpoints = at->target.endpoints;
-	uint64_t name = endpoints ? endpoints->name_id : 0;
+	if (target->check || target->layer != LAYER_BASIC)
+		return;
+	uint64_t name =
+		hash_fixed(SPAN_LIT("name"), target->endpoints ? target->endpoints->name_id : 0);
+	struct name_listing *listing = ARENA_NEW(&update->arena, struct name_listing);
 
-	at->port = target_group_get(
-		update, hash_fixed(SPAN_LIT("port"), name + addr_port(&at->target.addr)));
-	join_basic_group(at->port, at);
+	update->is_out_of_memory |= !listing;
+	if (!listing)
+		return;
+	*listing =
+		(struct name_listing){ at->names, target_group_get(update, name),
+				       target_group_get(update, name + addr_port(&target->addr)) };
+	at->names = listing;
 }
 
 void join_target_groups(struct probes_update *update, struct probed_target *at)
@@ -124,10 +132,12 @@ void join_target_groups(struct probes_update *update, struct probed_target *at)
 	join_basic_group(at->peers, at);
 	if (at->edge && (!target->check || !update->request->n_default_ports))
 		at->edge->has_open_port |= !is_shut_out(at->votes);
-	if (!target->check) {
-		join_default_probe(update, at);
-		return;
+	for (const struct name_listing *listing = at->names; listing; listing = listing->next) {
+		join_basic_group(listing->name, at);
+		join_basic_group(listing->port, at);
 	}
+	if (!target->check)
+		return;
 	at->service = target_group_get(update, hash_fixed(service, UINT64_MAX));
 	at->service->any_ok |= at->votes->all.n_ok > 0;
 	at->service->has_non_endpoint |= !target->endpoints;
@@ -159,7 +169,21 @@ bool target_is_unused(const struct probed_target *at)
 {
 	if (at->target.check || at->target.layer == LAYER_QUIC || at->votes->has_worked)
 		return false;
-	return at->address->any_has_worked && !(at->port ?: at->peers)->any_ok;
+	for (const struct name_listing *listing = at->names; listing; listing = listing->next) {
+		if (listing->port->any_ok)
+			return false;
+	}
+	return at->address->any_has_worked && (at->names || !at->peers->any_ok);
+}
+
+/* Such names may serve other ports than those of the default probe. */
+static bool names_pass_nowhere(const struct probed_target *at)
+{
+	for (const struct name_listing *listing = at->names; listing; listing = listing->next) {
+		if (listing->name->any_has_worked)
+			return false;
+	}
+	return at->names && !probe_state_is_out(at->entry);
 }
 
 /* Such a probe is more likely misconfigured, or its port has been closed on purpose, or the vantage
@@ -180,7 +204,7 @@ static bool probe_fails_everywhere(const struct probed_target *at)
 	if (at->service && !at->service->has_non_endpoint &&
 	    (!at->service->any_ok || addr_ip(&target->addr).len == 4))
 		return false;
-	if (fails_in_many_regions(at->family))
+	if (fails_in_many_regions(at->family) || names_pass_nowhere(at))
 		return true;
 	if (target->check)
 		return !at->peers->any_ok;

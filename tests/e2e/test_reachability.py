@@ -148,6 +148,19 @@ def test_a_port_counts_only_for_the_names_that_serve_it(static):
         assert static.status("gtm-1")["addresses"]["failing"] == []
 
 
+def test_an_address_that_never_worked_is_compared_with_those_of_its_name(static):
+    gtm, (shared, dead) = static.gtms["gtm-1"], static.static
+    other = f"127.{static.octet}.9.3"
+    gtm.config["regions"] = [{"name": "control"}]
+    steered(gtm)[:] = [{"name": name, "answers": 8, "endpoints": {"control": ips}} for name, ips in (
+        (WWW, [shared]), (EVERYWHERE, [shared, dead]), (f"db.{WWW}", [other]))]
+    gtm.write_config()
+    with socket.create_server((shared, 443)):
+        gtm.start()
+        until(lambda: {(entry["address"].split(":")[0], entry["in_dns"]) for entry in static.status("gtm-1")["addresses"]["failing"]}
+              == {(dead, False), (other, True)}, "only the name with a working address loses one")
+
+
 def test_a_tcp_probe_needs_a_port_and_has_no_request(static):
     gtm = static.gtms["gtm-1"]
     steered(gtm)[0]["probe"] = {"scheme": "tcp", "path": "/health"}
