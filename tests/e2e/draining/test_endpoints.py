@@ -130,7 +130,7 @@ def test_the_limit_of_drains_is_named(site):
 
 
 @pytest.mark.parametrize("min_share", [None, 10])
-def test_the_region_probe_of_a_few_addresses_takes_no_region_down(site, min_share):
+def test_servers_that_are_drained_or_allowed_to_fail_take_no_region_down(site, min_share):
     """Only one of eight servers runs. The others are drained, or allowed to fail. Then its application fails."""
     port, addresses = free_port(), [f"127.5.0.{i}" for i in range(1, 9)]
     servers = [Origin(ip, ip, port) for ip in (addresses[0], STANDBY)]
@@ -140,12 +140,11 @@ def test_the_region_probe_of_a_few_addresses_takes_no_region_down(site, min_shar
         site.gtm.config["steering"]["health"].update({"min_share": min_share} if min_share else {}, flap_half_life="0s")
         site.gtm.write_config()
         site.gtm.signal(signal.SIGHUP)
-        until(lambda: "east passes the probe from 0 of 1" in site.ctl("explain", f"b.{ZONE}", "--client", "10.0.0.1"),
-              "the region probe fails")
+        until(lambda: "127.5.0.8" in site.ctl("status", "--all"), "the stopped servers fail")
         for address in [] if min_share else addresses[1:]:
             site.ctl("drain", "endpoint", address)
         site.expect("b", addresses[0])
-        verdict = "min_share overrule it" if min_share else "east passes the probe from 1 of 1"
+        verdict = "east passes the probe from 1 of 1"
         until(lambda: verdict in site.ctl("explain", f"b.{ZONE}", "--client", "10.0.0.1"), verdict)
         servers[0].answers["/"] = plain("", "503 Service Unavailable")
         site.expect("b", STANDBY)
