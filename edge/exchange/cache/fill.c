@@ -420,11 +420,33 @@ static bool fill_hide_failure(struct fill *fill)
 	return true;
 }
 
+/* Returns true if another region is asked for the slice. */
+static bool fill_repeat_slice(struct fill *fill, enum close_reason reason)
+{
+	if (!fill->leader || fill->is_repeat || reason == REASON_MEMORY)
+		return false;
+	fill->rescue = rescue_slice_repeat(fill->leader, &fill->slice, reason, &fill->arena);
+	if (!fill->rescue.pool)
+		return false;
+	fill->is_repeat = true;
+	fill->peer = NULL;
+	fill_hedge_stop(fill);
+	fetch_leave(TAKE(fill->fetch));
+	struct fetch_setup setup = fill->origins;
+
+	setup.fallback = &fill->rescue;
+	if (fetch_begin(&setup, &fill->fetch) < 0) {
+		inflight_fail(fill->inflight, REASON_MEMORY);
+		fill_release(fill);
+	}
+	return true;
+}
+
 void fill_on_failure(struct fill *fill, enum close_reason reason)
 {
 	if (fill->filling) {
 		fill_body_fail(fill);
-	} else if (!fill_serve_stale(fill)) {
+	} else if (!fill_serve_stale(fill) && !fill_repeat_slice(fill, reason)) {
 		inflight_fail(fill->inflight, reason);
 		fill_release(fill);
 	}
@@ -518,6 +540,9 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	}
 	if (allows_stale_if_error(head->status) && fill_hide_failure(fill))
 		return;
+	if (outcome_of_status(head->status) == OUTCOME_ERROR &&
+	    fill_repeat_slice(fill, REASON_DONE))
+		return;
 	if (!fill_admit(fill, head, end, &lifetime))
 		return;
 	int r = fill_begin_object(fill, head, &lifetime, NULL);
@@ -600,6 +625,12 @@ static int fill_fetch(struct fill *fill)
 
 void fill_fetch_again(struct fill *fill)
 {
+	if (fill->is_repeat) {
+		if (fill->leader)
+			outcome_on_failed_repeat(fill->leader);
+		fill_on_failure(fill, REASON_ORIGIN_CLOSED);
+		return;
+	}
 	fill->rescue.pool = NULL;
 	fetch_leave(TAKE(fill->fetch));
 	if (!fill->hedge)

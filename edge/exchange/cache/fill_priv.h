@@ -33,6 +33,7 @@ struct fill {
 	struct cache_writer writer;
 	bool filling;
 	struct fetch_fallback rescue; /* rescue_slice.h; a NULL pool: none */
+	bool is_repeat;               /* the local origins have failed before `rescue` */
 	/* the object is only for the client that requested it, and is not stored */
 	bool is_private;
 	bool is_oversized;       /* too large to store; only the current readers get the rest */

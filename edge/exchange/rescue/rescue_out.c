@@ -38,13 +38,17 @@ struct rescue_out {
 
 /* ---- eligibility ---- */
 
+static bool rescue_is_allowed(const struct exchange *x)
+{
+	return !x->from_edge && x->service->conf->rescue && rescue_request_is_possible(x);
+}
+
 /* Returns false if the request must never be forwarded. */
 static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 {
 	if (cause != RESCUE_OUT_DRAINED && outcome_may_be_fatal(x))
 		return false;
-	if (!x->rescue && !x->from_edge && x->service->conf->rescue &&
-	    rescue_request_is_possible(x))
+	if (!x->rescue && rescue_is_allowed(x))
 		x->rescue = ARENA_NEW(x->arena, struct rescue_out);
 	if (x->rescue)
 		x->rescue->cause = cause;
@@ -218,6 +222,15 @@ bool rescue_out_repeat(struct exchange *x, unsigned status)
 	if (x->is_rescued_out)
 		outcome_on_repeat(x, status);
 	return x->is_rescued_out;
+}
+
+bool rescue_out_may_repeat_part(const struct exchange *x, enum close_reason reason)
+{
+	if (!x->config->rescue_targets || !rescue_is_allowed(x))
+		return false;
+	if (reason == REASON_ORIGIN_DIED)
+		outcome_on_harm(x);
+	return may_repeat(x) && !outcome_may_be_fatal(x);
 }
 
 static void end_repeat(struct exchange *x, enum outcome_repeat result)

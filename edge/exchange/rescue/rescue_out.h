@@ -31,6 +31,8 @@ bool rescue_out_can_repeat(const struct exchange *x); /* by its method and its r
 /* For repeat.h. The origin has answered with `status`, or is late (0). True: x->is_rescued_out is
  * set, and a fetch must follow. */
 bool rescue_out_repeat(struct exchange *x, unsigned status);
+/* The response has begun, and the request for a further part of it has failed like this. */
+bool rescue_out_may_repeat_part(const struct exchange *x, enum close_reason reason);
 /* Ends a repeat that is of no use. `result` counts unless it has ended already. */
 void rescue_out_give_up(struct exchange *x, enum outcome_repeat result);
 bool rescue_out_does_better(const struct exchange *x); /* its kind, in another region */

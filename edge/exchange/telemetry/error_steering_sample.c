@@ -458,13 +458,18 @@ void outcome_on_repeat(struct exchange *x, unsigned status)
 	outcome->header_ms = outcome_waited_ms(x);
 }
 
+void outcome_on_failed_repeat(struct exchange *x)
+{
+	outcome_rate_add_failed_repeat(outcome_rate_of(x, OUTCOME_ORIGIN),
+				       outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
+}
+
 void outcome_on_repeat_end(struct exchange *x, enum outcome_repeat result)
 {
 	struct outcome_tracker *outcome = x->outcome;
 
 	if (result == REPEAT_FAILED)
-		outcome_rate_add_failed_repeat(outcome_rate_of(x, OUTCOME_ORIGIN),
-					       outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
+		outcome_on_failed_repeat(x);
 	if (!outcome)
 		return;
 	outcome->sample.repeat = result;

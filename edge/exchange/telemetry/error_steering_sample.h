@@ -26,6 +26,7 @@ void outcome_on_forward_undone(struct exchange *x, bool was_declined);
 /* It is repeated after this status, or while it is late (0). */
 void outcome_on_repeat(struct exchange *x, unsigned status);
 void outcome_on_repeat_end(struct exchange *x, enum outcome_repeat result);
+void outcome_on_failed_repeat(struct exchange *x); /* only counts it against the budget */
 /* stale-if-error hides the origin's failure. Only rollouts count that as a failure. */
 void outcome_on_stale_if_error(struct exchange *x);
 /* The request's body has arrived in full. */
