@@ -2,6 +2,8 @@
  *
  * fetch_survival: an origin that closes its connection without a response may have crashed, and the
  * request may be the cause. A new connection shows whether it still runs. Nothing is sent on it.
+ * The first is at once, because the next such request may be on its way. If that succeeds, a second
+ * follows, because a dying process may close its listener last.
  */
 #include "cluster/model/thresholds.h"
 #include "edge/fetch/fetch_priv.h"
@@ -14,6 +16,7 @@ struct fetch_survival {
 	struct addr origin;
 	struct loop_timer timer; /* until the connection begins, and then until it times out */
 	struct conn *conn;       /* owned; NULL: not yet */
+	bool is_second;
 };
 
 void fetch_survival_end(struct fetch *fetch)
@@ -39,8 +42,17 @@ static void conclude_survival(struct fetch *fetch, bool is_alive)
 
 static void on_survivor_open(struct conn *conn, void *arg)
 {
-	(void)conn;
-	conclude_survival(OBJ_CAST(struct fetch_survival, arg, SURVIVAL_KIND)->fetch, true);
+	struct fetch_survival *check = OBJ_CAST(struct fetch_survival, arg, SURVIVAL_KIND);
+
+	MUST(conn == check->conn);
+	if (check->is_second) {
+		conclude_survival(check->fetch, true);
+		return;
+	}
+	check->is_second = true;
+	conn_close(TAKE(check->conn));
+	loop_timer_set(&check->timer,
+		       mono_add_ms(loop_now(check->fetch->ctx->loop), SURVIVAL_DELAY_MS));
 }
 
 static void on_survivor_failed(struct conn *conn, void *arg)
@@ -85,6 +97,5 @@ void fetch_survival_note_drop(struct fetch_try *try)
 void fetch_survival_begin(struct fetch *fetch)
 {
 	MUST(fetch->state == FETCH_IDLE && fetch->survival);
-	loop_timer_set(&fetch->survival->timer,
-		       mono_add_ms(loop_now(fetch->ctx->loop), SURVIVAL_DELAY_MS));
+	on_survival_timer(fetch->survival);
 }

@@ -28,6 +28,18 @@ void known_requests_add_answer(struct known_requests *known, struct request_mark
 	}
 }
 
+void known_requests_add_header(struct known_requests *known, uint64_t name, uint64_t value)
+{
+	uint64_t hash = was_answered(known, value) ? name : value;
+
+	known_requests_add_answer(known, (struct request_marks){ { hash, hash } });
+}
+
+bool known_requests_is_new_value(const struct known_requests *known, uint64_t name, uint64_t value)
+{
+	return was_answered(known, name) && !was_answered(known, value);
+}
+
 void known_requests_add_harm(struct known_requests *known, struct request_marks request,
 			     uint32_t second)
 {

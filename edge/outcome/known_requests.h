@@ -24,6 +24,10 @@ struct request_marks {
 };
 
 void known_requests_add_answer(struct known_requests *known, struct request_marks request);
+/* Hashes of the name of a header of an answered request, and of that with its value. */
+void known_requests_add_header(struct known_requests *known, uint64_t name, uint64_t value);
+/* True if values of that header recur, unlike request IDs, and this one has never been answered. */
+bool known_requests_is_new_value(const struct known_requests *known, uint64_t name, uint64_t value);
 void known_requests_add_harm(struct known_requests *known, struct request_marks request,
 			     uint32_t second);
 bool known_requests_is_fatal(const struct known_requests *known, struct request_marks request,

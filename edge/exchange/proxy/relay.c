@@ -139,6 +139,8 @@ static void on_relay_failed(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
+	if (reason == REASON_ORIGIN_DIED) /* on_relay_stuck() is not called if a body is lost */
+		outcome_on_harm(x);
 	if (!x->is_local && !repeat_on_failure(x) && !relay_try_stale(x))
 		exchange_fail(x,
 			      primary_out_failure_reason(x, rescue_out_failure_reason(x, reason)));

@@ -70,16 +70,36 @@ static struct order_keys keys_of_request(const struct exchange *x)
 	};
 }
 
-/* Header values differ between any two clients. */
+/* Header values differ between any two clients, so only the new ones count. */
 static struct request_marks marks_of_request(const struct exchange *x)
 {
 	const struct http_head *request = x->request;
 	uint32_t kind = keys_of_request(x).kind;
 	uint64_t hash = hash_fixed(request->query, hash_fixed(request->path, kind));
 
-	for (size_t i = 0; i < request->n_headers; i++)
-		hash = hash_fixed(request->headers[i].name, hash);
+	for (size_t i = 0; i < request->n_headers; i++) {
+		const struct http_header *header = &request->headers[i];
+		uint64_t name = hash_fixed(header->name, exchange_service_at(x));
+
+		hash = hash_fixed(header->name, hash);
+		if (known_requests_is_new_value(&x->ctx->outcomes->shared->known, name,
+						hash_fixed(header->value, name)))
+			hash = hash_fixed(header->value, hash);
+	}
 	return (struct request_marks){ { hash, hash_fixed(SPAN_NONE, kind) } };
+}
+
+static void remember_answered(const struct exchange *x)
+{
+	struct known_requests *known = &x->ctx->outcomes->shared->known;
+
+	for (size_t i = 0; i < x->request->n_headers; i++) {
+		const struct http_header *header = &x->request->headers[i];
+		uint64_t name = hash_fixed(header->name, exchange_service_at(x));
+
+		known_requests_add_header(known, name, hash_fixed(header->value, name));
+	}
+	known_requests_add_answer(known, marks_of_request(x));
 }
 
 static void set_sample_label(struct outcome_sample *sample, const struct http_head *request)
@@ -179,7 +199,7 @@ static void record_outcome(struct exchange *x, enum outcome_result result, int64
 	    !x->is_rescued_out)
 		path_times_add(&x->ctx->outcomes->shared->times, outcome->sample.kind, took_ms);
 	if (result <= OUTCOME_REFUSED && x->config->rescue_targets)
-		known_requests_add_answer(&x->ctx->outcomes->shared->known, marks_of_request(x));
+		remember_answered(x);
 	if (outcome->is_recorded)
 		return;
 	outcome->is_recorded = true;
