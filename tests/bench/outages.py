@@ -6,9 +6,9 @@ tests/e2e/run_isolated.
     tests/bench/outages.py --bin build/release/bin                     all scenarios
     tests/bench/outages.py --bin build/release/bin --seconds 90 mtu 'slow-*'
 
-The origin scenarios share one cluster, and the request scenarios another. Every other scenario, and one that restarts
-edges, gets its own, in its own network namespace.
-A request is bad if it fails or takes over 2.5 s. Its time is when it was sent, counted from the start of the fault."""
+The origin, request and misleading scenarios share one cluster for each group. Every other scenario, and one that
+restarts edges, gets its own, in its own network namespace. DNS moves users; an edge forwards or repeats requests.
+A request is bad if it fails or, unless it is a long poll, takes over 2.5 s. Its time is when it was sent, counted from the start of the fault."""
 import argparse
 import collections
 import concurrent.futures
@@ -26,8 +26,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import program
 from error_site import EU
 from outage_faults import EDGE, stuck_worker
-from outage_scenarios import OBSERVERS, ORIGIN_SCENARIOS, REQUEST_SCENARIOS, SCENARIOS, SERVICE_SCENARIOS, Run
-from outage_scenarios import count_swings, share, wait, without_rescue
+from outage_scenarios import MISLEADING_SCENARIOS, OBSERVERS, ORIGIN_SCENARIOS, REQUEST_SCENARIOS, SCENARIOS, SERVICE_SCENARIOS
+from outage_scenarios import Run, count_swings, share, wait, without_rescue
 from outage_site import Request, running_site
 
 SLOW_S = 2.5
@@ -37,7 +37,7 @@ OUTAGE_BEFORE_DISRUPTION_S = 25
 
 
 def is_bad(request: Request) -> bool:
-    return not request.served or request.took_s > SLOW_S
+    return not request.served or (request.took_s > SLOW_S and request.path != "/poll")
 
 
 def figures(run: Run) -> list[str]:
@@ -54,6 +54,7 @@ def figures(run: Run) -> list[str]:
     causes = collections.Counter("slow" if r.served else r.outcome for r in near if is_bad(r))
     return [f"{EU} users, bad: {row(near, is_bad)} {dict(causes) or ''}",
             f"{EU} users, moved: {row(near, lambda r: r.moved)}",
+            f"{EU} users, forwarded: {row(near, lambda r: r.left and not r.moved)}",
             f"{EU} users, at {EDGE}: {row(near, lambda r: r.edge == EDGE)}",
             f"other users, moved: {row([r for r in everyone if r.home != EU], lambda r: r.moved)}",
             f"all users, served: {row(everyone, lambda r: r.served).partition(';')[0]}; swings: {count_swings(everyone)}"]
@@ -136,7 +137,7 @@ def main() -> int:
             parser.error(f"no scenario matches {pattern}; --help lists them")
     names = [name for name in SCENARIOS if any(fnmatch.fnmatch(name, pattern) for pattern in args.scenarios)]
     shared = [[name for name in names if name in scenarios and not scenarios[name].disruption]
-              for scenarios in (ORIGIN_SCENARIOS, REQUEST_SCENARIOS)]
+              for scenarios in (ORIGIN_SCENARIOS, REQUEST_SCENARIOS, MISLEADING_SCENARIOS)]
     groups = [[name] for name in names if not any(name in group for group in shared)] + [group for group in shared if group]
     with concurrent.futures.ProcessPoolExecutor(min(args.jobs, len(groups))) as pool:
         futures = [pool.submit(measure_cluster, group, args) for group in groups]

@@ -4,7 +4,7 @@
 # `tests/run`: one file for each capability. They may use only the packages of the part `test`.
 set(main
 	acme admin cache cache_purge cluster_limit compress config_input crash_report ctl_release discover dns_transfer
-	dns_update dns_xdp dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
+	dns_update dns_xdp dnssec_online drill_packaged edge error_steering/repeats files grpc guard health http1 http2 http3_protocol importer/nginx_sites
 	invalid_entries life logs long_streams overview pools rescue retry rollout routing share_upgrade silent_regions
 	steering tcp tls top_tail/requests tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
@@ -12,7 +12,7 @@ set(release_first
 	acme_cluster active_passive backup backup/regional_zones capacity cluster_groups cluster_limit_partition
 	cluster_purge completion config dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs
 	drain_cache drift drill_run edge_ejection error_messages error_steering error_steering/comparison
-	error_steering/two_gtms eviction
+	error_steering/forwarding error_steering/two_gtms eviction
 	failover failover/stale_gtm faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
@@ -23,7 +23,8 @@ set(release_first
 # grade the release programs, or depend on response times.
 set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
-	importer/large manifests outage_edges outage_network outage_origins package primary/patroni quickstart share_capacity)
+	importer/large manifests outage_edges outage_network outage_origins outage_requests package primary/patroni
+	quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` and `--long` run these after the others.
 set(quiet error_steering/comparison network_paths robustness/robustness)
 # Together, these have every operation and every fault of hosts.
@@ -39,7 +40,7 @@ set(slow
 	rollout_watch_variants share_capacity share_cluster share_large_regions share_owner_failures slow zone_compare_large)
 set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
-	outage_origins platforms primary/patroni robustness/mutants scale soak)
+	outage_origins outage_requests platforms primary/patroni robustness/mutants scale soak)
 # compat/ and `package` run against the previous release. Only these run against the earlier ones.
 set(with_0.1.0 compat/stored_acme compat/stored_cache compat/stored_cluster compat/stored_dns compat/stored_edge)
 set(with_0.2.0 ${with_0.1.0} compat/stored_rollouts)
@@ -51,7 +52,8 @@ set(cpu_heavy capacity change graders idle)
 # Started first, because they take longest.
 set(longest
 	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec
-	docs drill_run error_steering error_steering/comparison eviction failover faults graders idle join quickstart
+	docs drill_run error_steering error_steering/comparison error_steering/forwarding error_steering/repeats
+	eviction failover faults graders idle join quickstart
 	draining/deadline_wait failover/keep_alive failover/stale_gtm operations/rolling_restart reachability reload_origins rollouts/end_state
 	rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses slow status waf)
 

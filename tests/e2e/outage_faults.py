@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real faults for an outage_site.Site. Each is a context manager that takes a Run, and repairs the fault on exit."""
+import collections
 import concurrent.futures
 import contextlib
 import itertools
@@ -9,6 +10,7 @@ import resource
 import socket
 import string
 import subprocess
+import threading
 import time
 
 from cluster import PLACES
@@ -148,6 +150,46 @@ def deployment(run, seconds: float = 3):
 
 def load_shedding(run, share: float):
     return answering(run, RateLimit(RPS * (1 - share)))
+
+
+def shedding_by_interval(run):
+    """The origins serve the first four fifths of the requests of each 2 s. Users come at a fixed interval, so the same
+    ones are refused each time."""
+    counts, lock = collections.Counter(), threading.Lock()
+
+    def answer(seen, peer) -> None:
+        with lock:
+            counts[interval := time.monotonic() // 2] += 1
+            is_served = counts[interval] <= round(2 * RPS * 0.8)
+        peer.sock.sendall(PAGE if is_served else plain("busy\n", "503 Service Unavailable"))
+    return answering(run, answer)
+
+
+def hang_soon(run, after_s: float = 3):
+    begins_at = time.monotonic() + after_s
+    return answering(run, lambda seen, peer: peer.sock.sendall(PAGE) if time.monotonic() < begins_at else hang(seen, peer))
+
+
+def _client_of(seen) -> tuple[str, int]:
+    """Its home and its network."""
+    _, place, network, _ = map(int, seen.header("X-Forwarded-For").split("."))
+    return list(PLACES)[place - 251], network
+
+
+def night(run):
+    """No event arrives for the users near eu-west, so their polls wait 20 s in any region."""
+    def answer(seen, peer) -> None:
+        time.sleep(20 if _client_of(seen)[0] == EU else 0)
+        peer.sock.sendall(PAGE)
+    return answering(run, answer, PLACES, ["/poll"])
+
+
+def is_unlucky(network: int) -> bool:
+    return network % 3 == 0
+
+
+def failing_networks(run):
+    return answering(run, lambda seen, peer: peer.sock.sendall(ERROR if is_unlucky(_client_of(seen)[1]) else PAGE))
 
 
 def restart_edges(run) -> None:

@@ -4,6 +4,7 @@ tests/bench/outages.py times them.
 
 Checks count time in rounds of requests, so a slow machine only makes them take longer."""
 import collections
+import concurrent.futures
 import contextlib
 import dataclasses
 import http.client
@@ -14,9 +15,9 @@ from typing import Callable
 
 import outage_faults as faults
 from cluster import PLACES, ROOT
-from error_site import AP, EU, US
+from error_site import AP, EU, US, hang
 from outage_faults import EDGE, ERROR, OTHER_EDGE
-from outage_site import N_NETWORKS, PAGE, PATHS, ROUND_S, RPS, Clients, Request, Site
+from outage_site import N_NETWORKS, PAGE, PATHS, ROUND_S, RPS, TIMEOUT_S, Clients, Request, Site, running_site
 from wait import until
 
 OBSERVERS = ("gtm-1", f"{US}-1")  # the members whose `status` is checked
@@ -39,6 +40,7 @@ class Scenario:
     eu_paths: tuple[str, ...] | None = None  # if the users near eu-west request others
     page: bytes = PAGE  # the origins' usual answer
     rescue: bool = True
+    timeout_s: float = TIMEOUT_S  # of the users
     ok_within_s: float = DEADLINE_S  # after the repair; overloaded regions reopen after spillover's `hold`
     disruption: Callable | None = None  # happens during the fault, to every service; `check` must then pass again
 
@@ -53,9 +55,10 @@ class Run(contextlib.ExitStack):
         rates = {EU: RPS, US: self.scenario.other_rps, AP: self.scenario.other_rps}
         paths = dict.fromkeys(PLACES, self.scenario.paths) | {EU: self.scenario.eu_paths or self.scenario.paths}
         self.users = [Clients(site, self.service, home, range(int(rps * ROUND_S)), rps, paths[home],
-                              keep_alive=name in SERVICE_SCENARIOS) for home, rps in rates.items()]
+                              keep_alive=name in SERVICE_SCENARIOS, timeout_s=self.scenario.timeout_s)
+                      for home, rps in rates.items() if rps]
         for origin in self.origins(PLACES):
-            origin.answers.update(dict.fromkeys(paths[EU] + paths[US], self.scenario.page))
+            origin.answers.update(dict.fromkeys((path.split()[-1] for path in paths[EU] + paths[US]), self.scenario.page))
         self.began = 0.0
         self._fault = contextlib.ExitStack()
 
@@ -103,22 +106,24 @@ class Run(contextlib.ExitStack):
         return requests
 
     def wait_until_served(self, by=PLACES, rounds: int = 2) -> None:
-        """Until these regions or edges have served every user near eu-west, for whole rounds without a failure."""
+        """Until DNS has sent every user near eu-west to these regions or edges, and their origins have served them, for whole
+        rounds without a failure."""
         start, n = len(self.requests([EU])), rounds * N_NETWORKS
 
         def is_served() -> bool:
             requests = self.requests([EU])[start:]
-            marks = "".join("+" if r.served and r.edge.startswith(tuple(by)) else "-" for r in requests)
+            marks = "".join("+" if r.served and r.edge.startswith(tuple(by)) and r.server.startswith(tuple(by)) else "-" for r in requests)
             assert "+" * n in marks, tally(requests[-n:])
             return True
         wait(is_served, f"{', '.join(by)} serve {n} requests in a row")
 
     def wait_until_home(self) -> None:
-        wait(lambda: not any(r.moved for r in self.next_rounds(1)), "all users are in their own region")
+        wait(lambda: not any(r.left for r in self.next_rounds(1)), "all users are in their own region")
 
     def problems(self, member: str) -> list[str]:
         """Among several services, only the problems that name this one."""
-        return [problem for problem in self.site.problems(member) if self.service in problem or len(self.site.services) == 1]
+        name = re.compile(rf"(?<![\w-]){self.service}(?![\w-])")
+        return [problem for problem in self.site.problems(member) if name.search(problem) or len(self.site.services) == 1]
 
     def offers_h3(self, home: str = EU) -> set[bool]:
         return {"h3" in self.site.lookup(self.service, home, network, "HTTPS")[0].to_text() for network in range(8)}
@@ -159,7 +164,7 @@ def wait_until_ok(site: Site, deadline_s: float = DEADLINE_S) -> None:
 
 
 def tally(requests) -> dict[str, int]:
-    return dict(collections.Counter(f"{r.home} at {r.edge}: {r.outcome or 'in flight'}" for r in requests))
+    return dict(collections.Counter(f"{r.home} at {r.edge}, from {r.server}: {r.outcome or 'in flight'}" for r in requests))
 
 
 def share(requests: list[Request], condition) -> float:
@@ -192,9 +197,14 @@ def assert_nobody_moved(run: Run, homes=PLACES) -> None:
     assert not (moved := tally(r for r in run.requests(homes) if r.moved)), f"users left their region: {moved}"
 
 
+def assert_few_forwarded(run: Run) -> None:
+    """Edges try other regions with a few requests."""
+    assert share(run.requests(), lambda r: r.left) <= 0.05, tally(run.requests())
+
+
 def assert_few_moved(run: Run) -> None:
-    """A trial may move some users of eu-west for a while."""
-    assert share(run.requests([EU]), lambda r: r.moved) <= 0.15, tally(run.requests([EU]))
+    """Without rescue, only a move shows that other regions do no better."""
+    assert share(run.requests([EU]), lambda r: r.left) <= 0.15, tally(run.requests([EU]))
     assert_nobody_moved(run, [US, AP])
 
 
@@ -225,6 +235,7 @@ def users_stay_away(run: Run) -> None:
 def nobody_moves(run: Run) -> None:
     run.next_rounds(5)
     assert_nobody_moved(run)
+    assert_few_forwarded(run)
 
 
 def all_suffer_and_nobody_moves(run: Run) -> None:
@@ -247,8 +258,8 @@ def excess_users_stay(run: Run) -> None:
 
 
 def few_users_move(run: Run) -> None:
-    """A trial shows that the pages fail in other regions too. It sends no request twice."""
-    wait(lambda: any(origin.requests(path) for origin in run.origins([US, AP]) for path in LOCAL_PATHS), "a trial begins")
+    """A move shows that the pages fail in other regions too, and is undone. No request is sent twice."""
+    wait(lambda: any(origin.requests(path) for origin in run.origins([US, AP]) for path in LOCAL_PATHS), "users move")
     run.next_rounds(6)
     run.wait_until_home()
     assert_few_moved(run)
@@ -256,9 +267,54 @@ def few_users_move(run: Run) -> None:
     assert not [serial for serial, n in serials.items() if serial and n > 1], "requests reached two origins"
 
 
+def no_read_fails(run: Run) -> None:
+    """From the first second."""
+    run.next_rounds(5)
+    requests = [r for r in run.requests([EU]) if r.outcome]
+    assert any(r.left for r in requests) and share(requests, lambda r: not r.served) < 0.01, tally(requests)
+    assert_nobody_moved(run, [US, AP])
+
+
+def users_leave_unharmed(run: Run) -> None:
+    no_read_fails(run)
+    users_leave(run)
+
+
+def only_these_leave(run: Run, is_affected: Callable[[Request], bool] = lambda r: r.path.endswith("/order")) -> None:
+    """Trials at home may fail a write now and then."""
+    wait(lambda: all(r.served for r in run.next_rounds(2)), "all requests are served")
+    requests = [r for r in run.next_rounds(5) if r.home == EU]
+    assert share(requests, lambda r: r.served and r.took_s < 2.5) >= 0.98, tally(requests)
+    assert not (left := tally(r for r in run.requests([EU]) if r.left and not is_affected(r))), f"others left too: {left}"
+    assert_nobody_moved(run)
+
+
+def only_these_reads_leave(run: Run, **affected) -> None:
+    no_read_fails(run)
+    only_these_leave(run, **affected)
+
+
+def nobody_moves_and_the_load_stays(run: Run) -> None:
+    """The origins get at most a tenth more requests."""
+    def count_arrivals() -> int:
+        return sum(bool(seen.header("Serial")) for origin in run.origins(PLACES) for seen in list(origin.seen))
+    before = count_arrivals()
+    nobody_moves(run)
+    assert any(r.outcome == "500" for r in run.requests([EU]))
+    assert count_arrivals() - before <= 1.1 * len(run.requests())
+
+
+def polls_wait_and_nobody_moves(run: Run) -> None:
+    run.next_rounds(8)
+    assert any(r.served and r.took_s >= 20 for r in run.requests([EU]))
+    assert all(r.served for r in run.requests() if r.outcome), tally(run.requests())
+    assert_nobody_moved(run)
+    assert_few_forwarded(run)
+
+
 def users_are_soon_home(run: Run) -> None:
     """A busy machine may stretch the failures until they move users. These then return within a minute or two."""
-    assert any(r.outcome == "503" for r in run.requests() + run.next_rounds(4))
+    no_read_fails(run)
     run.wait_until_served([EU])
     assert_nobody_moved(run, [US, AP])
 
@@ -283,7 +339,8 @@ def nothing_is_critical(run: Run) -> None:
         return len(run.requests([EU])) >= count
     wait(has_watched, "8 rounds are sent")
     assert not critical, critical
-    assert_few_moved(run)
+    assert_nobody_moved(run)
+    assert_few_forwarded(run)
 
 
 def all_fail(run: Run) -> None:
@@ -292,7 +349,7 @@ def all_fail(run: Run) -> None:
 
 def all_return_together(run: Run) -> None:
     """The failback delay and slow start would take 120 s. Any region may be the last to pass its checks."""
-    wait(lambda: all(r.served and not r.moved for r in run.next_rounds(1)), "all users are served in their own region", 90)
+    wait(lambda: all(r.served and not r.left for r in run.next_rounds(1)), "all users are served in their own region", 90)
 
 
 def h3_is_withdrawn(run: Run) -> None:
@@ -343,22 +400,46 @@ ORIGIN_SCENARIOS = {
 # paths and of networks are coprime, so that each network requests each path.
 LOCAL_PATHS = ("/de/start", "/fr/accueil", "/it/inizio", "/es/inicio")
 broken_path = partial(faults.answering, answer=ERROR, paths=["/order"])
-local_pages = partial(Scenario, partial(faults.answering, answer=ERROR, places=PLACES, paths=LOCAL_PATHS), few_users_move,
+local_pages = partial(Scenario, partial(faults.answering, answer=ERROR, places=PLACES, paths=LOCAL_PATHS),
                       eu_paths=(*PATHS, *LOCAL_PATHS[:2], *PATHS[1:], *LOCAL_PATHS[2:]))
 REQUEST_SCENARIOS = {
-    "path-30": Scenario(broken_path, users_leave, paths=("/order", "/", "/cart") * 4 + ("/news",)),
-    "path-90": Scenario(broken_path, users_leave, paths=("/order",) * 10 + ("/",)),
+    "path-30": Scenario(broken_path, only_these_reads_leave, paths=("/order", "/", "/cart") * 4 + ("/news",)),
+    "path-90": Scenario(broken_path, users_leave_unharmed, paths=("/order",) * 10 + ("/",)),
     "grpc-trailers": Scenario(partial(faults.answering, answer=faults.grpc_answer(13)), users_leave, page=faults.grpc_answer(0)),
     "all-404": Scenario(partial(faults.answering, answer=faults.NOT_FOUND), users_leave),
-    "local-pages": local_pages(),
-    "local-no-rescue": local_pages(rescue=False),
+    "local-pages": local_pages(nobody_moves_and_the_load_stays),
+    "local-no-rescue": local_pages(few_users_move, rescue=False),
     "deploy": Scenario(faults.deployment, users_are_soon_home, None),
-    "shed-fifth": Scenario(partial(faults.load_shedding, share=0.2), some_users_leave),
+    "shed-fifth": Scenario(partial(faults.load_shedding, share=0.2), no_read_fails),
     "long-polls": Scenario(faults.long_polls, nothing_is_critical, None),
     "scanner": Scenario(faults.scanner, nothing_is_critical, None),
     "slow-restart": Scenario(faults.slow_origins, slow_region_loses_its_users, disruption=faults.restart_edges),
 }
-SERVICE_SCENARIOS = ORIGIN_SCENARIOS | REQUEST_SCENARIOS
+# Likewise. Samples of requests mislead in these. Each runs with rescue, and without it if whole regions can decide.
+BROKEN_PATHS = ("/export", "/feed", "/print", "/calendar", "/archive", "/tags")
+early_hang = partial(Scenario, faults.hang_soon, users_leave, from_start=True)
+night_polls = partial(Scenario, faults.night, polls_wait_and_nobody_moves, None, timeout_s=60,
+                      paths=("/poll", "/", "/cart", "/news") * 3 + ("/search",))
+six_kinds = partial(Scenario, partial(faults.answering, answer=ERROR, places=PLACES, paths=BROKEN_PATHS),
+                    nobody_moves_and_the_load_stays, ANY, eu_paths=PATHS + BROKEN_PATHS,
+                    paths=(*(path for broken in BROKEN_PATHS for path in ("/", "/cart", broken)), "/news"))
+some_networks = partial(Scenario, faults.failing_networks,
+                        partial(only_these_reads_leave, is_affected=lambda r: faults.is_unlucky(r.network)))
+MISLEADING_SCENARIOS = {
+    "early-hang": early_hang(),
+    "early-hang-no-rescue": early_hang(rescue=False),
+    "night-polls": night_polls(),
+    "night-polls-no-rescue": night_polls(rescue=False),
+    "pollers": Scenario(faults.shedding_by_interval, no_read_fails),
+    "pollers-no-rescue": Scenario(faults.shedding_by_interval, some_users_leave, rescue=False),
+    "posts-hang": Scenario(partial(faults.answering, answer=hang, paths=["/order"]), only_these_leave,
+                           paths=PATHS * 2 + ("POST /order",)),
+    "some-networks": some_networks(),
+    "some-networks-idle": some_networks(other_rps=0),
+    "six-kinds": six_kinds(),
+    "six-kinds-no-rescue": six_kinds(rescue=False),
+}
+SERVICE_SCENARIOS = ORIGIN_SCENARIOS | REQUEST_SCENARIOS | MISLEADING_SCENARIOS
 SCENARIOS = EDGE_SCENARIOS | NETWORK_SCENARIOS | SERVICE_SCENARIOS
 
 
@@ -368,6 +449,32 @@ def names_to_test(scenarios: dict[str, Scenario]) -> list[str]:
 
 def without_rescue(names: list[str]) -> list[str]:
     return [name for name in names if not SCENARIOS[name].rescue]
+
+
+def selected_names(request) -> list[str]:
+    """The scenarios that pytest runs in the module of this fixture request."""
+    return [item.callspec.params["name"] for item in request.session.items if item.module is request.module]
+
+
+@contextlib.contextmanager
+def verifying_together(folder, names: list[str], **options):
+    """Runs scenarios with services of their own at the same time, in one cluster. Yields a future for each."""
+    def warm_up(run: Run) -> None:
+        """Edges learn what is usual."""
+        if run.scenario.fault is not faults.hang_soon:
+            run.wait_until_served([EU], rounds=4)
+
+    def verify(run: Run) -> None:
+        with contextlib.closing(run):
+            run.verify()
+
+    with running_site(folder, names, without_rescue=without_rescue(names), **options) as site, contextlib.ExitStack() as stack:
+        runs = [stack.enter_context(Run(site, name)) for name in names]
+        with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
+            list(pool.map(warm_up, runs))
+            if all(run.scenario.fault is not faults.hang_soon for run in runs):
+                wait_until_ok(site)
+            yield {run.service: pool.submit(verify, run) for run in runs}
 
 
 def verify_and_repair(site: Site, name: str) -> None:

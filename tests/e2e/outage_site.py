@@ -68,7 +68,7 @@ class Site(Cluster):
                                         "health_check": {"http": {"path": "/health"}, "timeout": check_timeout}})
                 config["services"].append({"name": service, "hosts": [host_of(service)], "routes": [
                     {"path": {"prefix": "/upload"}, "proxy": {"pool": service, "buffer_request": "1KiB"}},
-                    {"path": {"prefix": "/"}, "proxy": {"pool": service}}]})
+                    {"path": {"prefix": "/"}, "proxy": {"pool": service}, "response_headers": {"set": {"Served-By": "$node"}}}]})
                 if service in without_rescue:
                     config["services"][-1]["rescue"] = False
         for gtm in self.gtms.values():
@@ -162,6 +162,8 @@ class Request:
     home: str
     network: int
     edge: str  # from DNS
+    path: str  # with its method in front, unless that is GET
+    server: str = ""  # the edge whose origin answered
     outcome: str = ""  # the status, "grpc-status: N" or the exception's name; empty while in flight
     took_s: float = 0
 
@@ -171,7 +173,13 @@ class Request:
 
     @property
     def moved(self) -> bool:
+        """By DNS."""
         return not self.edge.startswith(self.home)
+
+    @property
+    def left(self) -> bool:
+        """By DNS, a repeat or forwarding."""
+        return self.moved or bool(self.server) and not self.server.startswith(self.home)
 
 
 class Clients:
@@ -179,8 +187,8 @@ class Clients:
     _serials = itertools.count()
 
     def __init__(self, site: Site, service: str, home: str = EU, networks=range(N_NETWORKS), rps: float = RPS,
-                 paths=PATHS, keep_alive: bool = False):
-        self.site, self.service, self.home, self.keep_alive = site, service, home, keep_alive
+                 paths=PATHS, keep_alive: bool = False, timeout_s: float = TIMEOUT_S):
+        self.site, self.service, self.home, self.keep_alive, self.timeout_s = site, service, home, keep_alive, timeout_s
         self.requests: list[Request] = []  # in the order sent
         self._edge_at = {address: name for name, address in site.address.items()}
         self._answers: dict[int, tuple[str, float]] = {}
@@ -206,8 +214,8 @@ class Clients:
         with concurrent.futures.ThreadPoolExecutor(200) as pool:
             for network, path in zip(itertools.cycle(networks), itertools.cycle(paths)):
                 self._refresh([network])
-                self.requests.append(request := Request(time.monotonic(), self.home, network, self._answers[network][0]))
-                sent.append(pool.submit(self._send, request, path))
+                self.requests.append(request := Request(time.monotonic(), self.home, network, self._answers[network][0], path))
+                sent.append(pool.submit(self._send, request))
                 due = max(due + 1 / rps, time.monotonic() - 1)
                 # Only in spare time: on a starved machine, the queries would leave none for requests.
                 self._refresh(itertools.takewhile(lambda _: time.monotonic() < due, list(self._answers)))
@@ -232,19 +240,21 @@ class Clients:
         if sock:
             sock.close()
         source = f"127.{251 + list(PLACES).index(self.home)}.{request.network}.1"
-        sock = socket.create_connection((self.site.address[request.edge], self.site.ports.https), TIMEOUT_S, (source, 0))
+        sock = socket.create_connection((self.site.address[request.edge], self.site.ports.https), self.timeout_s, (source, 0))
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return self.site.tls.wrap_socket(sock, server_hostname=host_of(self.service))
 
-    def _send(self, request: Request, path: str) -> None:
+    def _send(self, request: Request) -> None:
+        line = request.path if " " in request.path else f"GET {request.path}"
         try:
             with contextlib.ExitStack() as cleanup:
                 sock = cleanup.enter_context(self._connect(request))
-                sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host_of(self.service)}\r\nTE: trailers\r\n"
+                sock.sendall(f"{line} HTTP/1.1\r\nHost: {host_of(self.service)}\r\nTE: trailers\r\n"
                              f"Serial: {next(self._serials)}\r\n\r\n".encode())
                 peer, idle = Peer(sock), (request.edge, sock)
                 headers = peer.until(b"\r\n\r\n").decode().lower()
                 outcome = headers.split()[1]
+                request.server = "".join(re.findall(r"served-by: (\S+)", headers))
                 if length := re.search(r"content-length: (\d+)", headers):
                     peer.exactly(int(length[1]))
                 elif failure := re.search(r"grpc-status: [1-9]\d*", peer.until(b"\r\n\r\n").decode().lower()):

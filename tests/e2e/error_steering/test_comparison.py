@@ -7,7 +7,7 @@ import pytest
 
 from error_site import EU
 from outage_faults import OTHER_EDGE
-from outage_scenarios import REQUEST_SCENARIOS, Run, names_to_test, wait, without_rescue
+from outage_scenarios import REQUEST_SCENARIOS, Run, names_to_test, selected_names, wait, without_rescue
 from outage_site import running_site
 
 
@@ -31,7 +31,7 @@ def verify(run: Run, others: list[concurrent.futures.Future]) -> None:
 def outcomes(tmp_path_factory, request):
     """Runs the selected scenarios at the same time, in one cluster. A disruption waits for those before it. Probes are off,
     because they move users on a starved machine."""
-    names = [item.callspec.params["name"] for item in request.session.items if item.module is request.module]
+    names = selected_names(request)
     names.sort(key=lambda name: bool(REQUEST_SCENARIOS[name].disruption))
     with running_site(tmp_path_factory.mktemp("comparison"), names, workers=1, immediate_failback=True, default_probe=False,
                       without_rescue=without_rescue(names)) as site, contextlib.ExitStack() as stack:
