@@ -30,10 +30,13 @@ static bool impact_exceeds(const struct client_impact *impact, float n, float le
 	return n >= least && n > share * impact->n_responses;
 }
 
-/* A slow or 4xx response may be what the client should get, unless most are. */
 enum impact client_impact_of(const struct client_impact *impact, enum failure_kind failure,
 			     uint32_t second)
 {
+	static const float critical_pct[] = { [FAILURE_ERROR] = IMPACT_PCT,
+					      [FAILURE_BROKEN] = IMPACT_PCT,
+					      [FAILURE_LATE] = CRITICAL_LATE_PCT,
+					      [FAILURE_REFUSED] = CRITICAL_4XX_PCT };
 	const struct failure_count *count = &impact->failures[failure];
 	float share = IMPACT_PCT / 100.0F;
 	uint32_t quiet_s = second - count->failed_at;
@@ -48,7 +51,7 @@ enum impact client_impact_of(const struct client_impact *impact, enum failure_ki
 	if (count->n_recent < CONFIRM_FAILURES)
 		return IMPACT_WARNING;
 	return impact_exceeds(impact, count->n_failed - count->n_own, CONFIRM_FAILURES,
-			      failure < FAILURE_LATE ? share : 0.5F)
+			      critical_pct[failure] / 100.0F)
 		       ? IMPACT_CRITICAL
 		       : IMPACT_WARNING;
 }

@@ -22,8 +22,8 @@ struct client_impact {
 	float n_responses;
 	struct failure_count {
 		float n_failed;
-		float n_recent; /* decays with time, even without requests */
-		float n_own;    /* of these, from networks that may cause their own failures */
+		float n_recent;            /* decays with time, even without requests */
+		float n_own;               /* of these, a scanner's, or perhaps long polls */
 		uint32_t failed_at, gap_s; /* the last failure, and the time since the one before */
 	} failures[N_FAILURE_KINDS];
 };

@@ -14,15 +14,17 @@
 #include <math.h>
 #include <string.h>
 
+#include "cluster/model/error_report.h"
 #include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
+#include "core/base/clock.h"
 #include "core/base/obj.h"
 
 /* ---- counting ---- */
 
-static void tries_add(struct tries *tries, bool failed, float memory)
+static void tries_add(struct tries *tries, bool failed)
 {
-	float kept = tries->n + 1 > memory ? (memory - 1) / tries->n : 1;
+	float kept = tries->n + 1 > HERE_MEMORY ? (HERE_MEMORY - 1) / tries->n : 1;
 
 	tries->n = tries->n * kept + 1;
 	tries->n_failed = tries->n_failed * kept + (float)failed;
@@ -42,7 +44,7 @@ static bool is_service(const struct experiments *all, const struct experiment *o
 static float tolerated_share(const struct experiments *all, const struct experiment *one)
 {
 	if (is_service(all, one) || !one->is_unusual)
-		return 1;
+		return SUCCESS_WEIGHT;
 	return (float)(one->is_certain ? TOLERATED_PCT : DOUBTFUL_PCT) / 100;
 }
 
@@ -67,15 +69,37 @@ static bool often_fails(const struct experiments *all, const struct experiment *
 	return one->here.n_failed > KIND_FAILURES && 100 * tries_share(one->here) > TOLERATED_PCT;
 }
 
-static bool is_no_better(const struct experiment *one)
+/* Wald's sequential test. A failure there counts against the other region by a fixed amount. A
+ * success counts for it, and the more so the more such requests fail here. */
+static void count_there(struct experiment *one, enum outcome_repeat result)
 {
-	return one->there.n_failed >= 1 &&
-	       BETTER_FACTOR * tries_share(one->there) >= tries_share(one->here);
+	float here = fminf(tries_share(one->here), MOST_PCT / 100.0F);
+
+	if (result == REPEAT_SERVED) {
+		one->odds += logf((1 - here / CLEARLY_BETTER) / (1 - here)) / logf(CLEARLY_BETTER);
+	} else {
+		one->odds -= 1;
+		one->was_run |= result == REPEAT_FAILED;
+	}
+	if (one->odds >= MAX_ODDS)
+		one->was_run = false;
+	one->odds = fminf(fmaxf(one->odds, -REPEAT_FAILURES), MAX_ODDS);
+}
+
+static bool is_refuted(const struct experiment *one)
+{
+	return one->odds <= -REPEAT_FAILURES;
 }
 
 static bool is_proven_better(const struct experiment *one)
 {
-	return one->there.n - one->there.n_failed >= EXPERIMENT_REQUESTS && !is_no_better(one);
+	return one->odds >= PROOF_ODDS;
+}
+
+/* An origin has failed such requests there, and nothing has made up for it. */
+static bool fails_there_too(const struct experiment *one)
+{
+	return one->was_run && one->odds < 0;
 }
 
 /* ---- orders ---- */
@@ -100,9 +124,10 @@ static void publish_order(const struct experiments *all, const struct experiment
 	/* While they come, safe requests take the risk of a trial. */
 	if (RULE(safe_trials) && one->course == COURSE_AWAY && one->has_safe)
 		order.needs_safe_trials = all->second < one->failed_at + EVIDENCE_S;
-	/* An edge declines the experiments of others with what it has just failed itself. */
-	if (RULE(decline_what_fails) && one->is_unusual && often_fails(all, one))
-		order.is_failing = all->second < one->failed_at + DECLINE_S;
+	/* An edge declines the experiments of others with what fails for its own clients. */
+	if (RULE(decline_what_fails) && one->is_unusual && often_fails(all, one) &&
+	    (float)one->n_passed * tries_share(one->here) < RETURN_FAILURES)
+		order.is_failing = all->second < one->failed_at + WATCH_S;
 	order.is_failing |= one->course == COURSE_AWAY;
 	if (order.course == COURSE_HOME && !order.is_failing)
 		orders_remove(all->orders, one->key);
@@ -124,12 +149,25 @@ static uint32_t wait_s(const struct experiments *all, const struct experiment *o
 	return MIN(all->second - one->began_at + 1, max_s);
 }
 
+static uint32_t late_s(const struct experiment *one)
+{
+	return (uint32_t)fminf(one->late_ms / MS_PER_S, EVIDENCE_S);
+}
+
+/* Slow answers come last, so where many are prompt anyway, the first ones prove nothing. */
+static bool awaits_slow_answers(const struct experiments *all, const struct experiment *one)
+{
+	if (100 * tries_share(one->here) > MOST_PCT || one->n_in_run >= CERTAIN_FAILURES)
+		return false;
+	return RULE(await_slow_answers) && all->second < one->due_at;
+}
+
 static void begin_trying(struct experiments *all, struct experiment *one)
 {
 	one->course = COURSE_TRYING;
-	one->due_at = all->second + EVIDENCE_S;
+	one->due_at = all->second + late_s(one);
 	publish_order(all, one);
-	orders_grant(all->orders, one->key, one->was_refuted ? 1 : REPEAT_FAILURES);
+	orders_grant(all->orders, one->key, REPEAT_FAILURES);
 }
 
 static void begin_away(struct experiments *all, struct experiment *one)
@@ -140,6 +178,7 @@ static void begin_away(struct experiments *all, struct experiment *one)
 		one->was_refuted = false;
 	}
 	one->course = COURSE_AWAY;
+	one->trial_has_failed = false;
 	one->home_share = one->second_share = 0;
 	one->due_at = all->second + wait_s(all, one, MAX_RETURN_WAIT_S);
 }
@@ -149,15 +188,19 @@ static void begin_back_off(struct experiments *all, struct experiment *one)
 	one->course = COURSE_BACK_OFF;
 	one->was_refuted = true;
 	one->off_share = tries_share(one->here);
-	one->due_at = all->second +
-		      wait_s(all, one, one->is_unusual ? MAX_BACK_OFF_S : MAX_USUAL_BACK_OFF_S);
+	uint32_t max_s = one->is_repeatable ? MAX_REPEAT_BACK_OFF_S : MAX_BACK_OFF_S;
+
+	/* A region that declines runs nothing, and may have room again soon. */
+	if (RULE(ask_again_soon) && !one->was_run)
+		max_s = DECLINED_BACK_OFF_S;
+	one->due_at = all->second + wait_s(all, one, max_s);
 }
 
 /* One more failure there renews the back-off. */
 static void end_back_off(struct experiment *one)
 {
 	one->course = COURSE_HOME;
-	one->there = (struct tries){ 1, 1 };
+	one->odds += 1;
 }
 
 /* The first trials of the service have shown that its kinds may work again too. */
@@ -178,19 +221,17 @@ static bool has_changed(const struct experiment *one)
 {
 	float share = tries_share(one->here);
 
-	return share > BETTER_FACTOR * one->off_share || BETTER_FACTOR * share < one->off_share;
+	return share > BETTER_FACTOR * one->off_share || one->here.n_failed < 1;
 }
 
 /* Only a request that `has_failed` here starts anything: the sums outlast a fault. */
 static void set_course(struct experiments *all, struct experiment *one, bool has_failed)
 {
-	bool is_refuted = one->there.n_failed >= REPEAT_FAILURES && is_no_better(one);
-
 	switch (one->course) {
 	case COURSE_HOME:
 		if (!has_failed)
 			break;
-		if (is_refuted && often_fails(all, one))
+		if (is_refuted(one) && often_fails(all, one))
 			begin_back_off(all, one);
 		else if (is_proven_better(one) &&
 			 (clients_fail(all, one) || mostly_fails(all, one)))
@@ -199,17 +240,17 @@ static void set_course(struct experiments *all, struct experiment *one, bool has
 			begin_trying(all, one);
 		break;
 	case COURSE_TRYING:
-		if (is_refuted)
+		if (is_refuted(one))
 			begin_back_off(all, one);
-		else if (is_proven_better(one))
+		else if (is_proven_better(one) && !awaits_slow_answers(all, one))
 			begin_away(all, one);
-		else if (all->second > one->due_at) /* the requests have shown too little */
+		else if (one->score <= 0)
 			one->course = COURSE_HOME;
 		break;
 	case COURSE_AWAY:
 		if (one->home_share >= 1)
 			return_home(all, one);
-		else if (is_refuted)
+		else if (is_refuted(one))
 			begin_back_off(all, one);
 		break;
 	case COURSE_BACK_OFF:
@@ -237,14 +278,20 @@ static void count_success(struct experiments *all, struct experiment *one)
 	one->home_share = fminf(one->home_share, 1);
 }
 
+/* A request that got no answer would have taken longer. */
+static void note_wait(struct experiment *one, const struct outcome_sample *sample)
+{
+	if (sample->result == OUTCOME_ANSWERED)
+		one->late_ms = (float)sample->took_ms;
+	if (sample->result == OUTCOME_ABANDONED ||
+	    (sample->result == OUTCOME_STALLED && one->late_ms <= 0))
+		one->late_ms = (float)sample->took_ms * PEAK_FACTOR;
+}
+
 static void note_symptom(struct experiment *one, const struct outcome_sample *sample,
 			 enum trouble trouble)
 {
-	/* A request that has not ended would have taken longer. */
-	if (sample->result == OUTCOME_STALLED || sample->result == OUTCOME_ABANDONED)
-		one->late_ms = fmaxf(one->late_ms, (float)sample->took_ms * PEAK_FACTOR);
-	else if (sample->result == OUTCOME_ANSWERED)
-		one->late_ms = fmaxf(one->late_ms, (float)sample->took_ms);
+	note_wait(one, sample);
 	one->is_certain = sample->result > OUTCOME_REFUSED && trouble != TROUBLE_USUAL;
 	one->is_repeatable = sample->is_safe && sample->result == OUTCOME_ERROR;
 	one->is_refused |= sample->result == OUTCOME_REFUSED;
@@ -281,14 +328,8 @@ static void count_failure(struct experiments *all, struct experiment *one,
 				    fmax(sample->weight, 1) * ORDER_ALL / RETURN_BUDGET_PERMILLE;
 	one->has_safe = is_hidden;
 	begin_away(all, one);
+	one->trial_has_failed = true;
 	orders_grant(all->orders, one->key, 0);
-}
-
-static void count_there(struct experiment *one, enum outcome_repeat result)
-{
-	tries_add(&one->there, result != REPEAT_SERVED, THERE_MEMORY);
-	if (result != REPEAT_SERVED)
-		one->was_run = result == REPEAT_FAILED;
 }
 
 static bool is_long_home(const struct experiments *all, const struct experiment *one)
@@ -312,7 +353,10 @@ static void count_here(struct experiments *all, struct experiment *one,
 		note_symptom(one, sample, trouble);
 		count_failure(all, one, sample);
 	}
-	tries_add(&one->here, trouble != TROUBLE_NONE, HERE_MEMORY);
+	one->granted_at = 0;
+	one->n_passed = trouble == TROUBLE_NONE ? one->n_passed + 1 : 0;
+	one->n_in_run = trouble == TROUBLE_NONE ? 0 : one->n_in_run + 1;
+	tries_add(&one->here, trouble != TROUBLE_NONE);
 	if (sample->repeat != REPEAT_NONE && trouble != TROUBLE_NONE)
 		count_there(one, sample->repeat);
 	set_course(all, one, trouble != TROUBLE_NONE);
@@ -377,11 +421,28 @@ void experiments_fini(struct experiments *all)
 		end_experiment(all, &all->kinds[i]);
 }
 
+/* Where an experiment can tell, DNS waits for it. */
+static bool is_no_case_for_dns(const struct experiments *all, const struct experiment *one,
+			       const struct outcome_sample *sample)
+{
+	if (!one)
+		return false;
+	if (RULE(dns_awaits_experiments) && sample->can_leave &&
+	    all->second < one->began_at + EVIDENCE_S)
+		return true;
+	return fails_there_too(one);
+}
+
 bool experiments_add(struct experiments *all, const struct outcome_sample *sample, uint32_t group,
 		     enum trouble trouble)
 {
 	struct experiment *one = find_of_sample(all, sample, group);
 
+	if (sample->stalled_ms && sample->result != OUTCOME_STALLED) { /* it has counted then */
+		if (one)
+			note_wait(one, sample);
+		return is_no_case_for_dns(all, one, sample);
+	}
 	all->n_requests += sample->weight;
 	if (!one && trouble != TROUBLE_NONE)
 		one = add_experiment(all, group ?: sample->kind);
@@ -390,7 +451,7 @@ bool experiments_add(struct experiments *all, const struct outcome_sample *sampl
 	/* Neither a scanner nor a long poll shows that the whole service fails. */
 	if (RULE(whole_service) && (trouble == TROUBLE_NONE || trouble == TROUBLE_UNUSUAL))
 		count_here(all, &all->service, sample, trouble);
-	return one && one->was_run && is_no_better(one);
+	return is_no_case_for_dns(all, one, sample);
 }
 
 /* ---- requests there ---- */
@@ -407,6 +468,8 @@ static enum outcome_repeat result_there(const struct experiment *one,
 		return one && one->is_refused ? REPEAT_FAILED : REPEAT_SERVED;
 	if (!one || one->late_ms <= 0 || sample->took_ms < sample->min_slow_ms)
 		return REPEAT_SERVED;
+	if (!one->is_unusual) /* long waits vary too much for anything but a prompt answer */
+		return REPEAT_FAILED;
 	return (float)sample->took_ms * BETTER_FACTOR > one->late_ms ? REPEAT_FAILED
 								     : REPEAT_SERVED;
 }
@@ -419,9 +482,9 @@ static void count_forwarded(struct experiments *all, struct experiment *one,
 	one->seen_at = all->second;
 	count_there(one, result_there(one, sample));
 	set_course(all, one, false);
-	if (one->course == COURSE_TRYING)
-		orders_grant(all->orders, one->key,
-			     result_there(one, sample) == REPEAT_SERVED ? EXPERIMENT_REQUESTS : 1);
+	if (one->course == COURSE_TRYING && !awaits_slow_answers(all, one) &&
+	    result_there(one, sample) == REPEAT_SERVED)
+		orders_grant(all->orders, one->key, EXPERIMENT_REQUESTS);
 }
 
 enum forwarded experiments_add_forwarded(struct experiments *all,
@@ -436,7 +499,9 @@ enum forwarded experiments_add_forwarded(struct experiments *all,
 		return FORWARDED_IN_VAIN;
 	if (!one || one->course != COURSE_AWAY)
 		one = &all->service;
-	if (trial_is_due(all, one) && all->second > one->failed_at + DECLINE_S)
+	if (!one->trial_has_failed)
+		return FORWARDED_IN_DOUBT;
+	if (trial_is_due(all, one) && all->second > one->failed_at + ERROR_WINDOW_S)
 		return FORWARDED_IN_DOUBT;
 	return FORWARDED_WITH_REASON;
 }
@@ -452,21 +517,37 @@ static bool may_try_here(const struct experiments *all, const struct experiment 
 	return trial_is_due(all, one);
 }
 
+/* A trial that hangs shows nothing until it stalls. Only one that a repeat covers may overlap it.
+ */
+static void grant_trial(struct experiments *all, struct experiment *one)
+{
+	if (orders_has_grant(all->orders, one->key)) {
+		one->granted_at = all->second;
+		return;
+	}
+	if (RULE(one_trial_at_a_time) && !one->has_safe && one->granted_at &&
+	    all->second <= one->granted_at + late_s(one))
+		return;
+	one->granted_at = all->second;
+	orders_grant(all->orders, one->key, 1);
+}
+
 /* Returns false if it has ended. */
 static bool advance_experiment(struct experiments *all, struct experiment *one)
 {
 	if (!one->began_at)
 		return false;
-	bool is_calm = is_long_home(all, one) && all->second > one->failed_at + WATCH_S;
-
-	if (is_calm || all->second > one->seen_at + MAX_RETURN_WAIT_S) {
+	if (all->second > one->seen_at + MAX_RETURN_WAIT_S) {
 		end_experiment(all, one);
 		return false;
 	}
 	one->second_share = one->home_share;
 	set_course(all, one, false);
+	if (one->course == COURSE_TRYING) /* the fault may have ended, which shows only here */
+		orders_grant(all->orders, one->key,
+			     all->second < one->failed_at + EVIDENCE_S ? REPEAT_FAILURES : 0);
 	if (one->course == COURSE_AWAY && may_try_here(all, one))
-		orders_grant(all->orders, one->key, 1);
+		grant_trial(all, one);
 	return true;
 }
 
@@ -488,7 +569,8 @@ uint64_t experiments_broken_kinds(const struct experiments *all)
 
 	for (const struct experiment *one = all->kinds; one < all->kinds + EXPERIMENT_KINDS;
 	     one++) {
-		if (one->is_unusual && !one->is_stray && clients_fail(all, one) &&
+		if (one->is_unusual && !one->is_stray &&
+		    !(RULE(mask_unrefuted) && fails_there_too(one)) && clients_fail(all, one) &&
 		    100 * tries_share(one->here) >= BROKEN_PCT)
 			kinds |= UINT64_C(1) << one->key / 2 % 64;
 	}

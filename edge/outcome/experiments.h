@@ -17,7 +17,8 @@ struct tries {
 struct experiment {
 	uint32_t key; /* 0: the slot is free */
 	enum course course;
-	struct tries here, there;
+	struct tries here;
+	float odds; /* that they do better there: a log likelihood ratio, in units of one failure */
 	float score;         /* CUSUM of the failures that clients got */
 	float home_share;    /* COURSE_AWAY */
 	float second_share;  /* the same at the start of this second */
@@ -25,15 +26,18 @@ struct experiment {
 	float off_share;     /* COURSE_BACK_OFF: of `here`, when it began */
 	double due_requests; /* the next trial waits for this `n_requests`, or for `due_at` */
 	uint32_t began_at, due_at, failed_at, seen_at; /* seconds */
-	uint32_t failed_network;
-	bool is_unusual;    /* some of its failures are not just long waits that it always has */
-	bool is_certain;    /* the last one was an error, or got no answer */
-	bool is_repeatable; /* the last one: repeats can then be the experiment */
-	bool is_refused;    /* some are 4xx responses */
-	bool is_stray;      /* all are of clients that are ignored */
-	bool has_safe;      /* some are of requests that can be repeated */
-	bool was_refuted;   /* it has backed off since it was last away */
-	bool was_run;       /* the last one there was an origin's, and no refusal to try */
+	uint32_t granted_at;               /* about when a trial began; 0: it has ended */
+	uint32_t failed_network, n_in_run; /* of the latest failures */
+	uint32_t n_passed;                 /* since then */
+	bool is_unusual;       /* some of its failures are not just long waits that it always has */
+	bool is_certain;       /* the last one was an error, or got no answer */
+	bool is_repeatable;    /* the last one: repeats can then be the experiment */
+	bool is_refused;       /* some are 4xx responses */
+	bool is_stray;         /* all are of clients that are ignored */
+	bool has_safe;         /* some are of requests that can be repeated */
+	bool trial_has_failed; /* COURSE_AWAY */
+	bool was_refuted;      /* it has backed off since it was last away */
+	bool was_run; /* an origin there has failed one lately, so they were not just declined */
 	char label[OUTCOME_LABEL_MAX];
 };
 
@@ -59,7 +63,7 @@ void experiments_init(struct experiments *all, struct orders *orders, uint32_t s
 void experiments_fini(struct experiments *all);
 
 /* A request that went to this region's origins. `group` is as from usual_group(). Returns true if
- * such requests are known to fail in another region too. */
+ * moving clients is known not to help such requests, or an experiment is about to tell. */
 bool experiments_add(struct experiments *all, const struct outcome_sample *sample, uint32_t group,
 		     enum trouble trouble);
 enum forwarded {

@@ -71,6 +71,13 @@ void orders_grant(struct orders *orders, uint32_t key, uint8_t n)
 	orders->slots[order_index(key)] = slot.word;
 }
 
+bool orders_has_grant(const struct orders *orders, uint32_t key)
+{
+	const union order_slot slot = order_load(orders, key);
+
+	return slot.key == key && slot.n_granted;
+}
+
 static struct order order_of(const struct orders *orders, uint32_t key)
 {
 	const union order_slot slot = order_load(orders, key);

@@ -58,6 +58,7 @@ void orders_set(struct orders *orders, struct order order);
 void orders_remove(struct orders *orders, uint32_t key);
 /* The next `n` requests of an order are forwarded (COURSE_TRYING) or stay here (COURSE_AWAY). */
 void orders_grant(struct orders *orders, uint32_t key, uint8_t n);
+bool orders_has_grant(const struct orders *orders, uint32_t key);
 
 struct order orders_find(const struct orders *orders, struct order_keys keys);
 

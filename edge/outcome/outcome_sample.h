@@ -51,6 +51,7 @@ struct outcome_sample {
 	bool is_drill_client; /* its `network` began with the fault, so it has no history */
 	bool is_read;         /* its method is safe */
 	bool is_safe;         /* it may be repeated */
+	bool can_leave;       /* rescue has a target for it */
 	bool is_long_poll;    /* its kind has recently been answered after LONG_POLL_S */
 	bool is_busy;         /* it got a 503 */
 	bool may_be_fatal;    /* as in known_requests.h */

@@ -119,6 +119,14 @@ static bool is_silent(const struct outcome_window *window)
 	return window->n_waiting >= SILENT_RUN && window->last_second >= window->prompt_at + 1;
 }
 
+/* While others are answered, a read that waits may be a long poll. Only its end tells. */
+static bool awaits_its_end(const struct outcome_window *window, const struct outcome_sample *sample)
+{
+	if (!sample->stalled_ms && sample->result != OUTCOME_STALLED)
+		return false;
+	return RULE(long_polls) && sample->is_read && !is_silent(window);
+}
+
 static enum usual_verdict judge_sample(struct outcome_window *window,
 				       const struct outcome_sample *sample, enum standing standing)
 {
@@ -134,7 +142,13 @@ static enum usual_verdict judge_sample(struct outcome_window *window,
 	    window->usual.any.n_answers < YOUNG_ANSWERS && !sample->is_long_poll &&
 	    (is_unanswered(sample) || window->prompt_at))
 		return USUAL_FAILURE;
-	enum usual_verdict verdict = usual_judge(&window->usual, sample, window->last_second + 1);
+	struct outcome_sample whole = *sample;
+
+	if (awaits_its_end(window, sample) && sample->result == OUTCOME_STALLED)
+		return usual_seldom_stalls(&window->usual, sample) ? USUAL_FAILURE : USUAL_DOUBTFUL;
+	if (awaits_its_end(window, sample))
+		whole.stalled_ms = 0;
+	enum usual_verdict verdict = usual_judge(&window->usual, &whole, window->last_second + 1);
 
 	/* How long a poll waits depends on the hour. */
 	if (RULE(long_polls) && verdict == USUAL_FAILURE && sample->is_long_poll &&
@@ -157,7 +171,7 @@ static void add_to_totals(struct outcome_totals *totals, enum failure_kind failu
 /* An origin's error counts only if the client gets it, which rescue and stale responses prevent.
  * Whether it is a scanner's shows only in the origin's sample, which has the URL. */
 static void add_to_impact(struct outcome_window *window, const struct window_sample *sample,
-			  float weight, bool is_unsteered)
+			  float weight, bool may_be_own)
 {
 	window->impact.n_responses += sample->class == OUTCOME_EDGE ? weight : 0;
 	if (sample->failure == N_FAILURE_KINDS)
@@ -170,17 +184,20 @@ static void add_to_impact(struct outcome_window *window, const struct window_sam
 		count->gap_s = sample->second - count->failed_at;
 		count->failed_at = sample->second;
 	}
-	if (!is_unsteered && sample->is_ignored)
+	if (may_be_own)
 		count->n_own += weight;
 }
 
 /* ---- experiments ---- */
 
-static enum trouble trouble_of(const struct outcome_sample *sample, enum usual_verdict verdict,
+static enum trouble trouble_of(const struct outcome_window *window,
+			       const struct outcome_sample *sample, enum usual_verdict verdict,
 			       enum standing standing)
 {
 	if (verdict == USUAL_FAILURE)
 		return standing == STANDING_IGNORED ? TROUBLE_STRAY : TROUBLE_UNUSUAL;
+	if (RULE(long_polls) && sample->is_long_poll && !is_silent(window))
+		return TROUBLE_NONE;
 	return RULE(try_usual_waits) && has_waited(sample) ? TROUBLE_USUAL : TROUBLE_NONE;
 }
 
@@ -189,12 +206,10 @@ static bool add_to_experiments(struct outcome_windows *windows, struct outcome_w
 			       const struct outcome_sample *sample, enum usual_verdict verdict,
 			       enum standing standing)
 {
-	enum trouble trouble = trouble_of(sample, verdict, standing);
+	enum trouble trouble = trouble_of(window, sample, verdict, standing);
 
 	if (sample->class != OUTCOME_ORIGIN || sample->is_unsteered || sample->is_unsent)
 		return false;
-	if (sample->stalled_ms && sample->result != OUTCOME_STALLED)
-		return false; /* it has counted when it stalled */
 	/* A client that an origin refuses must not get around that in another region. */
 	if (sample->result == OUTCOME_REFUSED && standing != STANDING_ORDINARY)
 		return false;
@@ -230,9 +245,15 @@ static void add_forwarded(struct outcome_window *window, const struct outcome_sa
 					? experiments_add_forwarded(window->experiments, sample)
 					: FORWARDED_IN_VAIN;
 	struct window_sample judged = {
-		window->last_second,  sample->network,
-		OUTCOME_ORIGIN,       N_FAILURE_KINDS,
-		.is_forwarded = true, .is_in_doubt = result == FORWARDED_IN_DOUBT,
+		window->last_second,
+		sample->network,
+		OUTCOME_ORIGIN,
+		N_FAILURE_KINDS,
+		.is_forwarded = true,
+		.is_in_doubt = result == FORWARDED_IN_DOUBT,
+		.is_ignored = suspects_standing(&window->suspects, sample->network,
+						is_stray(window, sample),
+						window->last_second) == STANDING_IGNORED,
 	};
 
 	if (sample->is_extra || sample->repeat == REPEAT_DECLINED)
@@ -241,20 +262,14 @@ static void add_forwarded(struct outcome_window *window, const struct outcome_sa
 		judged.failure = sample->result == OUTCOME_ERROR ? FAILURE_ERROR : FAILURE_BROKEN;
 		judged.is_forwarded = false;
 		judged.is_futile = true;
-		add_to_impact(window, &judged, sample->weight, false);
-	} else if (result == FORWARDED_IN_VAIN) {
+		add_to_impact(window, &judged, sample->weight, judged.is_ignored);
+	} else if (result == FORWARDED_IN_VAIN || sample->result == OUTCOME_REFUSED) {
 		return; /* it may be a usual wait or 4xx */
 	}
 	add_to_report(window, &judged, sample->weight);
 }
 
 /* ---- adding a sample ---- */
-
-/* While others are answered, a read that waits may be a long poll. Only its end moves clients. */
-static bool awaits_its_end(const struct outcome_window *window, const struct outcome_sample *sample)
-{
-	return RULE(long_polls) && sample->is_read && sample->stalled_ms && !is_silent(window);
-}
 
 static void outcome_window_add(struct outcome_windows *windows, struct outcome_window *window,
 			       const struct outcome_sample *sample)
@@ -298,17 +313,20 @@ static void outcome_window_add(struct outcome_windows *windows, struct outcome_w
 	if (sample->repeat == REPEAT_SERVED) {
 		judged.failure = N_FAILURE_KINDS;
 		judged.is_forwarded = true;
-		judged.is_ignored = failed = false;
 	}
-	if (!sample->is_unsteered && !is_counted)
+	if (!sample->is_unsteered && !is_counted && !judged.is_forwarded)
 		suspects_add(&window->suspects, sample->network, failed, second);
 	if (judged.failure == FAILURE_REFUSED && judged.is_ignored)
 		return;
-	if (!is_counted)
-		add_to_impact(window, &judged, sample->weight, sample->is_unsteered);
+	bool is_pending = awaits_its_end(window, sample);
+
+	if (!is_counted || is_pending)
+		add_to_impact(window, &judged, sample->weight,
+			      (judged.is_ignored && !sample->is_unsteered) ||
+				      (is_pending && is_stall));
 	if (sample->is_unsteered)
 		judged.failure = N_FAILURE_KINDS;
-	if (awaits_its_end(window, sample) ? !is_stall : !is_counted)
+	if (is_pending ? !is_stall : !is_counted)
 		add_to_report(window, &judged, sample->is_unsteered ? 0 : sample->weight);
 }
 
@@ -348,7 +366,7 @@ static void count_classes(const struct outcome_window *window, struct error_coun
 		struct error_counts *counts = &classes[sample->class];
 		uint64_t bit = UINT64_C(1) << sample->network / 2 % 64;
 		bool is_proof = sample->is_forwarded && !sample->is_in_doubt &&
-				most_are_forwarded && !must_stay;
+				!sample->is_ignored && most_are_forwarded && !must_stay;
 		bool failed = sample->failure != N_FAILURE_KINDS || is_proof;
 
 		count_sample(&counts->all, failed);

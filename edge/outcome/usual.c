@@ -151,16 +151,34 @@ static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sa
 
 /* ---- a sample ---- */
 
-bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *sample)
+/* The most specific level that knows its usual time, or NULL. */
+static const struct usual_kind *usual_timed_level(const struct usual *usual,
+						  const struct outcome_sample *sample)
 {
 	const struct usual_kind *levels[] = { usual_find(usual, sample->kind),
 					      usual_find(usual, sample->directory), &usual->any };
 
-	for (size_t i = 0; sample->stalled_ms && i < N_LEVELS; i++) {
+	for (size_t i = 0; i < N_LEVELS; i++) {
 		if (levels[i] && (levels[i]->mean_ms > 0 || usual_is_settled(levels[i])))
-			return usual_is_late(levels[i], sample, sample->stalled_ms);
+			return levels[i];
 	}
-	return false;
+	return NULL;
+}
+
+bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *sample)
+{
+	const struct usual_kind *kind =
+		sample->stalled_ms ? usual_timed_level(usual, sample) : NULL;
+
+	return kind && usual_is_late(kind, sample, sample->stalled_ms);
+}
+
+bool usual_seldom_stalls(const struct usual *usual, const struct outcome_sample *sample)
+{
+	const struct usual_kind *kind = usual_timed_level(usual, sample);
+
+	return kind && usual_is_late(kind, sample, sample->took_ms) &&
+	       100 * kind->odd_share < DOUBTFUL_PCT;
 }
 
 /* A kind that is still learning can only excuse a response that is like its first ones. */

@@ -39,6 +39,8 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 			       uint32_t second);
 /* Whether an earlier sample of the request, when it stalled, was a failure. */
 bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *sample);
+/* Whether this stall would be unusual. It counts nothing. */
+bool usual_seldom_stalls(const struct usual *usual, const struct outcome_sample *sample);
 /* The group by which to compare the request: its kind, or its directory if the kind is rare. */
 uint32_t usual_group(const struct usual *usual, const struct outcome_sample *sample);
 /* Whether any request of that group has succeeded. */

@@ -107,6 +107,15 @@ static int64_t wait_after_return(const struct error_limit *limit,
 	return MAX(input->conf->hold_ms, MIN(ms, mono_diff_ms(input->now, limit->first_cut_at)));
 }
 
+/* An overload shows as slowness or 503, and in all kinds of request alike. */
+static bool may_be_overload(const struct evidence *evidence)
+{
+	if (RULE(overload_symptoms) && !evidence_is_strained(evidence))
+		return false;
+	return !RULE(overload_is_even) || !evidence->broken_kinds ||
+	       100 * BETTER_FACTOR * failure_share(evidence->all) >= BROKEN_PCT;
+}
+
 static void cut_share(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
@@ -123,16 +132,19 @@ static void cut_share(struct error_limit *limit, const struct error_limit_input 
 	}
 	unsigned share = share_to_keep(limit, load_rps, ratio);
 
-	/* An overload shows as slowness or 503 at first. */
-	if (RULE(overload_symptoms) && !error_limit_is_set(limit) &&
-	    !evidence_is_strained(evidence))
-		share = 0;
+	bool is_fault = !error_limit_is_set(limit) && !may_be_overload(evidence);
+	/* If only this region gets those kinds, half of its clients suffice to show that. */
+	bool halves = RULE(halve_first) && is_fault && evidence->broken_kinds &&
+		      !input->verdict.is_proven && 100 * ratio < BROKEN_PCT;
+
+	if (is_fault || limit->phase == LIMIT_HALVED)
+		share = halves ? ALL_PERMILLE / 2 : 0;
 	limit->served_rps = load_rps * (1 - ratio);
 	limit->wait_ms = wait_after_return(limit, input);
 	limit->returned = (struct attempts){ 0 };
 	limit->returned_failures = 0;
-	limit->cause = share ? CAUSE_OVERLOAD : CAUSE_FAULT;
-	limit->phase = LIMIT_LEAVING;
+	limit->cause = share && !halves ? CAUSE_OVERLOAD : CAUSE_FAULT;
+	limit->phase = halves ? LIMIT_HALVED : LIMIT_LEAVING;
 	limit->since = input->now;
 	failback_fail(&limit->failback, share, 0, input->now);
 }
@@ -178,7 +190,7 @@ static bool failures_have_followed(struct error_limit *limit, const struct error
 	limit->saved = limit->saved * kept + (limit->failed_rps - evidence->failed_rps) * elapsed_s;
 	limit->followed = limit->followed * kept +
 			  (evidence->peers_failed_rps - limit->peers_failed_rps) * elapsed_s;
-	return RULE(undo_if_failures_follow) && limit->saved >= CERTAIN_FAILURES &&
+	return RULE(undo_if_failures_follow) && limit->saved >= CONFIRM_FAILURES &&
 	       limit->followed >= fmax(MOST * limit->saved, limit->peers_failed_rps * EVIDENCE_S);
 }
 
@@ -270,6 +282,14 @@ static bool watch_clients_return(struct error_limit *limit, const struct error_l
 	return false;
 }
 
+static void judge_halved_target(struct error_limit *limit, const struct error_limit_input *input)
+{
+	if (input->evidence->score <= 0)
+		limit->phase = LIMIT_LEAVING;
+	else if (phase_ms(limit, input) >= HALVED_MS && input->may_cut)
+		cut_share(limit, input);
+}
+
 static void judge_limited_target(struct error_limit *limit, const struct error_limit_input *input)
 {
 	struct failback *failback = &limit->failback;
@@ -312,6 +332,8 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 	else if (limit->failback.shed_permille &&
 		 (failures_have_followed(limit, input) || input->verdict.fails_there_too))
 		end_futile_move(limit, input);
+	else if (limit->phase == LIMIT_HALVED)
+		judge_halved_target(limit, input);
 	else
 		judge_limited_target(limit, input);
 }

@@ -28,6 +28,7 @@ struct error_evidence error_limit_evidence(const struct evidence *evidence,
 
 enum limit_phase {
 	LIMIT_NONE,
+	LIMIT_HALVED,   /* a few kinds fail, which may do so in any region */
 	LIMIT_LEAVING,  /* resolvers still follow the last cut */
 	LIMIT_UNPROVEN, /* it lost all clients, and too few requests have succeeded since */
 	LIMIT_WATCHING, /* until it has all its clients again */
@@ -84,6 +85,13 @@ static inline int64_t error_limit_settle_ms(uint32_t ttl_s)
 static inline bool error_limit_is_set(const struct error_limit *limit)
 {
 	return limit->phase != LIMIT_NONE;
+}
+
+/* True while it may lose its clients again at any moment. */
+static inline bool error_limit_is_on_trial(const struct error_limit *limit)
+{
+	return limit->phase == LIMIT_UNPROVEN ||
+	       (error_limit_is_set(limit) && limit->cause == CAUSE_FAULT);
 }
 
 /* Takes note of another GTM's share, or of this GTM's before its restart. A GTM that `is_new`

@@ -95,8 +95,12 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 		any_fails |= fails;
 	}
 	input->verdict = verdict_of(input->evidence, input->conf);
-	if (RULE(proven_by_forwarding) && input->verdict.is_proven)
+	/* Forwarding serves the clients, so they move only to save most of them the detour. */
+	if (RULE(proven_by_forwarding) && input->verdict.is_proven) {
 		input->verdict.comparison = COMPARISON_BETTER;
+		input->may_cut &= any_works && 100 * input->verdict.ratio > FORWARDED_PCT &&
+				  input->evidence->window.counts.n_proven >= CONFIRM_FAILURES;
+	}
 	/* Peers that are full themselves are better only than a region that serves little. */
 	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
 	input->may_guess = RULE(guess_for_idle_peers) && any_works && !any_fails;
@@ -446,7 +450,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 			site->error_status.state = state_of_cut(site, shed);
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
-		site->error_status.is_on_trial |= site->errors.phase == LIMIT_UNPROVEN;
+		site->error_status.is_on_trial |= error_limit_is_on_trial(&site->errors);
 		spill->ceiling_permille =
 			(uint16_t)MIN((unsigned)spill->ceiling_permille, ALL_PERMILLE - shed);
 		if (spill->keeps_own) /* spillover leaves a margin of its own */

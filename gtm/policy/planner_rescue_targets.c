@@ -13,6 +13,8 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "cluster/model/rules.h"
+#include "cluster/model/thresholds.h"
 #include "gtm/policy/active_passive.h"
 #include "gtm/policy/fences.h"
 
@@ -61,6 +63,32 @@ static region_set unneeded_standby(const struct planner *planner, struct span or
 	return 0;
 }
 
+/* A region without a stated capacity is not likely to carry many times its usual load. */
+static region_set small_regions(const struct planner *planner,
+				const struct planner_service *service, struct span order)
+{
+	double usual_rps = service->sites[order.at[0]]->evidence.usual_rps;
+	region_set small = 0;
+
+	for (size_t i = 1; RULE(small_regions_last) && i < order.len; i++) {
+		if (spare_rps(planner, service, order.at[i]) >= INT32_MAX &&
+		    SMALL_REGION_FACTOR * service->sites[order.at[i]]->evidence.usual_rps <
+			    usual_rps)
+			small |= region_bit(order.at[i]);
+	}
+	return small;
+}
+
+static void add_rescue_targets(const struct planner *planner, struct span order, region_set skipped,
+			       struct rescue_source *source, struct rescue_row *row)
+{
+	for (size_t i = 1; i < order.len && row->n_targets < RESCUE_MAX_TARGETS; i++) {
+		if (!(skipped & region_bit(order.at[i])) &&
+		    can_rescue(planner, source->service, order.at[i]))
+			source->targets[row->n_targets++] = order.at[i];
+	}
+}
+
 /* `order` is the ranking of the region's clients, which starts with the region itself. */
 static void choose_rescue_targets(const struct planner *planner, struct span order,
 				  struct rescue_source *source, struct rescue_row *row)
@@ -84,11 +112,10 @@ static void choose_rescue_targets(const struct planner *planner, struct span ord
 	row->serves_hits = !override->is_forced_down && !override->has_bad_content;
 	if (row->is_drained) /* both together would mark the region as passive */
 		row->forward = 0;
-	for (size_t i = 1; i < order.len && row->n_targets < RESCUE_MAX_TARGETS; i++) {
-		if (!(skipped & region_bit(order.at[i])) &&
-		    can_rescue(planner, service, order.at[i]))
-			source->targets[row->n_targets++] = order.at[i];
-	}
+	region_set small = small_regions(planner, service, order);
+
+	add_rescue_targets(planner, order, skipped | small, source, row);
+	add_rescue_targets(planner, order, skipped | ~small, source, row);
 }
 
 /* Rounds down to a power of 2^(1/4), so that the record does not change with every step. */

@@ -35,6 +35,7 @@ struct edge_state {
 	struct outcome_rate rates[N_OUTCOME_CLASSES];
 	struct rng rng;
 	uint32_t service;
+	int region;
 	double n_requests, load_rps;
 	struct error_report report;
 	enum problem_severity status;
@@ -50,6 +51,7 @@ void edge_health_start(struct world *w, struct member *edge)
 	rng_seed(&edge->health->rng, w->scenario->seed + (uint64_t)edge->index);
 	edge->health->service = error_service_key(SERVICE);
 	edge->health->shared.windows.orders = &edge->health->shared.orders;
+	edge->health->region = edge->region;
 	edge->health->report.is_present = true;
 }
 
@@ -183,6 +185,8 @@ static struct outcome_sample sample_of(const struct world *w, const struct edge_
 		.stalled_ms = tracker->stalled_ms,
 		.is_read = request->is_safe,
 		.is_safe = request->is_safe,
+		.can_leave = w->scenario->has_rescue && !w->scenario->is_active_passive &&
+			     w->regions[h->region].row.n_targets,
 		.is_long_poll = peak_ms(h, request) >= LONG_POLL_S * MS_PER_S,
 		.is_busy = tracker->is_busy,
 		.may_be_fatal = tracker->result != OUTCOME_ANSWERED && may_be_fatal(w, h, request),

@@ -317,6 +317,7 @@ static void begin_attempt(struct world *w, struct flight *f, enum attempt_kind k
 	if (!to)
 		return;
 	f->fate.is_forwarded = true;
+	w->scores.n_poison_forwarded += f->request.poison && to->region != f->entry.edge->region;
 	f->guest.edge = to;
 	f->guest.generation = to->generation;
 	begin_leg(w, f, &f->guest, ATTEMPT_GUEST, to->region);

@@ -302,6 +302,7 @@ void score_print(const struct world *w)
 	       "%.1f, ",
 	       s->failed[STEERED] / fmax(1, s->failed[UNSTEERED]),
 	       s->late_failed[STEERED] / fmax(1, s->late_failed[UNSTEERED]), s->others_failed_s);
+	printf("\"poison_forwarded\": %d, ", s->n_poison_forwarded);
 	printf("\"last_bad\": %d, \"last_away\": %d, \"late_failed\": %.3f, \"peak_away\": %.3f, "
 	       "\"peak_others_away\": %.3f, \"seconds\": %d",
 	       s->last_bad_s, s->last_away_s, s->late_failed[STEERED] / fmax(1, s->late_requests),

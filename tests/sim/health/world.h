@@ -177,6 +177,7 @@ struct scores {
 	double tried, repeated, repeat_variance; /* at origins, during a fault that is everywhere */
 	/* For the named cases; times are from the first fault's start. */
 	int last_bad_s, last_away_s, critical_s, reported_s;
+	int n_poison_forwarded;
 	double peak_away, peak_others_away;
 	double late_requests,
 		late_failed[N_POLICIES]; /* from the reaction time to the fault's end */
