@@ -8,9 +8,9 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "edge/exchange/proxy/repeat.h"
 #include "edge/exchange/proxy/websocket_handshake.h"
 #include "edge/exchange/rescue/primary_out.h"
-#include "edge/exchange/rescue/repeat.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
@@ -220,6 +220,8 @@ enum exchange_step step_fetch(struct exchange *x)
 	};
 	if (fetch_begin(&setup, &x->fetch) < 0)
 		return exchange_refuse(x, REASON_MEMORY);
+	if (x->config->rescue_targets)
+		x->on_stall = repeat_on_stall;
 	if (x->rescue && !x->is_rescued_out && rescue_out_is_trial(x))
 		repeat_watch_trial(x);
 	return STEP_WAIT;

@@ -74,6 +74,7 @@ static void try_next_target(struct exchange *x)
 	rescue->has_sought = true;
 	rescue->target = rescue->detour.request ? target : NULL;
 	x->is_rescued_out = rescue->target != NULL;
+	x->is_experiment = is_experiment(rescue);
 	rescue->detour.pool = target ? &target->pool : NULL;
 }
 
@@ -104,18 +105,6 @@ static bool rescue_out_is_required(const struct exchange *x)
 	       !x->from_edge && x->service->conf->rescue && !x->is_probe;
 }
 
-/* A client with a session at an origin cannot send some of its requests elsewhere. */
-static bool has_session(const struct exchange *x)
-{
-	return x->config->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
-}
-
-bool rescue_out_can_repeat(const struct exchange *x)
-{
-	return http_method_is_safe(x->request->method) && x->request->body == HTTP_BODY_NONE &&
-	       !x->upgrade.len && x->route->conf->proxy.repeat && !x->primary;
-}
-
 /* The order that moves this request, or none. A session moves only with its whole service. */
 static struct order order_to_forward(const struct exchange *x)
 {
@@ -125,7 +114,7 @@ static struct order order_to_forward(const struct exchange *x)
 		return none;
 	if (!rescue_targets_may_forward(x->config->rescue_targets, exchange_service_at(x)))
 		return none;
-	return order_is_of_service(order) || !has_session(x) ? order : none;
+	return order_is_of_service(order) || !exchange_has_session(x) ? order : none;
 }
 
 bool rescue_out_does_better(const struct exchange *x)
@@ -142,7 +131,7 @@ static void rescue_out_if_failing(struct exchange *x, bool may_defer)
 	x->rescue->is_deferred = may_defer;
 	if (may_defer)
 		return;
-	switch (orders_follow(&x->ctx->outcomes->shared->orders, order, rescue_out_can_repeat(x),
+	switch (orders_follow(&x->ctx->outcomes->shared->orders, order, exchange_can_repeat(x),
 			      (uint32_t)rng_below(&x->ctx->rng, ORDER_ALL))) {
 	case ORDER_STAY:
 		x->rescue = NULL;
@@ -186,17 +175,12 @@ bool rescue_out_is_trial(const struct exchange *x)
 	return x->rescue && x->rescue->is_trial;
 }
 
-bool rescue_out_is_experiment(const struct exchange *x)
-{
-	return x->rescue && is_experiment(x->rescue);
-}
-
 void rescue_out_if_excess(struct exchange *x)
 {
 	uint32_t excess = rescue_targets_excess(x->config->rescue_targets, exchange_service_at(x));
 
 	if (excess && !x->rescue && rng_below(&x->ctx->rng, BUDGET_SCALE) < excess &&
-	    !has_session(x) && rescue_out_begin(x, RESCUE_OUT_EXCESS))
+	    !exchange_has_session(x) && rescue_out_begin(x, RESCUE_OUT_EXCESS))
 		try_next_target(x);
 }
 
@@ -204,13 +188,13 @@ void rescue_out_if_excess(struct exchange *x)
 
 static bool may_repeat(const struct exchange *x)
 {
-	if (!rescue_out_can_repeat(x) || !x->ctx->outcomes || (x->rescue && x->rescue->has_sought))
+	if (!exchange_can_repeat(x) || !x->ctx->outcomes || (x->rescue && x->rescue->has_sought))
 		return false;
 	if (!rescue_targets_may_repeat(x->config->rescue_targets, exchange_service_at(x)))
 		return false;
 	if (rescue_out_is_trial(x) || rescue_out_does_better(x))
 		return true;
-	return !has_session(x) && outcome_allows_repeat(x);
+	return !exchange_has_session(x) && outcome_allows_repeat(x);
 }
 
 bool rescue_out_repeat(struct exchange *x, unsigned status)

@@ -18,7 +18,6 @@ bool rescue_out_decide(struct exchange *x, bool may_defer);
 bool rescue_out_is_deferred(const struct exchange *x);
 /* Its kind is being forwarded, and this one stays to show whether that is still needed. */
 bool rescue_out_is_trial(const struct exchange *x);
-bool rescue_out_is_experiment(const struct exchange *x); /* a repeat, or forwarded for errors */
 /* The last check before the fetch. It may set x->is_rescued_out. */
 void rescue_out_if_excess(struct exchange *x);
 /* A cache fill has failed. `untouched`: it was another request's. True: forward it. */
@@ -27,7 +26,6 @@ bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool unt
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			 struct fetch_fallback *ret_detour);
 
-bool rescue_out_can_repeat(const struct exchange *x); /* by its method and its route */
 /* For repeat.h. The origin has answered with `status`, or is late (0). True: x->is_rescued_out is
  * set, and a fetch must follow. */
 bool rescue_out_repeat(struct exchange *x, unsigned status);

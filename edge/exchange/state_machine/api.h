@@ -59,6 +59,7 @@ struct exchange {
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool needs_peer;     /* it has waited for another edge's cache */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
+	bool is_experiment;  /* with that: it is a repeat, or such requests fail here */
 	bool has_primary;    /* its service's `primary` applies to it */
 	bool is_probe;       /* an HTTP probe from a member of this cluster, or a rollout check */
 	bool is_check;       /* a rollout check from this process, not a client's request */
@@ -75,6 +76,7 @@ struct exchange {
 	struct primary_out *primary;
 	struct cache_lookup *lookup;
 	bool (*try_stale)(struct exchange *x); /* hides a failure of `fetch`; may be NULL */
+	void (*on_stall)(struct exchange *x);  /* of `fetch`; may be NULL */
 	struct peer_serve *peer_serve;         /* the request is another edge's cache fill */
 	struct file_send *file;
 	struct mirror *mirror; /* on the heap; NULL once it has the whole request */
@@ -106,6 +108,10 @@ void exchange_timeouts_apply(struct exchange *x);
 struct pin_client exchange_pin_client(const struct exchange *x);
 /* Does the request log in with NTLM, Negotiate or Kerberos, or may it rely on such a login? */
 bool exchange_has_connection_auth(const struct exchange *x);
+/* A client with a session at an origin cannot send some of its requests elsewhere. */
+bool exchange_has_session(const struct exchange *x);
+/* By its method and its route, it may be sent to a second region. */
+bool exchange_can_repeat(const struct exchange *x);
 /* Closes the client's connection gracefully, as responder_ops.retire. If it returns true, `cause`
  * (EDGE_METRIC_RETIRED_*) has counted it. Another edge's connection is left alone. */
 bool exchange_retire(struct exchange *x, enum edge_metric cause);

@@ -142,6 +142,17 @@ bool exchange_has_connection_auth(const struct exchange *x)
 	return pins_exist(&client) || connection_auth_in_request(x->cache_req);
 }
 
+bool exchange_has_session(const struct exchange *x)
+{
+	return x->config->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
+}
+
+bool exchange_can_repeat(const struct exchange *x)
+{
+	return http_method_is_safe(x->request->method) && x->request->body == HTTP_BODY_NONE &&
+	       !x->upgrade.len && x->route->conf->proxy.repeat && !x->primary;
+}
+
 bool exchange_retire(struct exchange *x, enum edge_metric cause)
 {
 	struct responder *responder = machine_of(x)->responder;

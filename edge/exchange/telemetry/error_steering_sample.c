@@ -15,8 +15,6 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/base/url_pattern.h"
-#include "edge/exchange/rescue/repeat.h"
-#include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/grpc_status.h"
@@ -245,8 +243,8 @@ static void on_stall_timer(void *arg)
 		if (x->outcome->sample.is_forwarded)
 			outcome_on_harm(x);
 		record_stall(x);
-		if (x->config->rescue_targets)
-			repeat_on_stall(x);
+		if (x->on_stall)
+			x->on_stall(x);
 	}
 }
 
@@ -397,7 +395,7 @@ static void track_outcome(struct exchange *x, bool is_decisive)
 	outcome->sample.directory = keys.directory;
 	outcome->sample.is_extra = weight == 0;
 	outcome->sample.is_read = http_method_is_safe(x->request->method);
-	outcome->sample.is_safe = rescue_out_can_repeat(x);
+	outcome->sample.is_safe = exchange_can_repeat(x);
 	x->outcome->waits_since = x->outcome->paused_since = MONO_NEVER;
 	loop_timer_init(&x->outcome->progress, x->ctx->loop, on_progress_timer, x);
 	loop_timer_init(&x->outcome->stall, x->ctx->loop, on_stall_timer, x);
@@ -568,8 +566,7 @@ static void sample_edge_response(struct exchange *x, const struct http_head *hea
 	bool is_own_failure = x->is_local && x->reason != REASON_DONE &&
 			      x->reason != REASON_DRILL && x->reason != REASON_NOT_CACHED;
 
-	if (result == OUTCOME_ERROR &&
-	    (x->is_local || !x->is_rescued_out || rescue_out_is_experiment(x)))
+	if (result == OUTCOME_ERROR && (x->is_local || !x->is_rescued_out || x->is_experiment))
 		sample.result = OUTCOME_ERROR;
 	sample.is_unsteered =
 		x->needs_origin || x->needs_peer || x->is_rescued_out || x->primary ||

@@ -3,7 +3,7 @@
  * repeat: the repeat becomes x->fetch. The first attempt is held by a subscriber that reads none of
  * its body.
  */
-#include "edge/exchange/rescue/repeat.h"
+#include "edge/exchange/proxy/repeat.h"
 
 #include "core/base/obj.h"
 #include "edge/exchange/proxy/relay.h"
