@@ -422,6 +422,22 @@ static bool target_is_usable(const struct rescue_target *target, const struct re
 	       (at.ns == MONO_NEVER.ns || target->edges.failed != (1u << n_edges) - 1);
 }
 
+bool rescue_targets_has_region(struct rescue_targets *targets, size_t service, struct span host)
+{
+	const struct rescue_row *row = targets->rows[service];
+	const struct rescue_tried none = { .n = 0 };
+
+	for (size_t i = 0; row && i < row->n_targets; i++) {
+		const struct rescue_target *target =
+			rescue_target_find(targets, row->targets[i].region);
+
+		if (target_is_usable(target, &none, loop_now(targets->setup.ctx->loop)) &&
+		    rescue_targets_allow_host(targets, service, host, target->region))
+			return true;
+	}
+	return false;
+}
+
 /* Skips targets that are unreachable or in backoff at time `at`, unless that is MONO_NEVER. */
 static struct rescue_target *best_rescue_target(struct rescue_targets *targets, size_t service,
 						struct span host, const struct rescue_tried *tried,

@@ -81,6 +81,8 @@ bool rescue_targets_is_out_for_errors(const struct rescue_targets *targets, size
 /* Whether failed requests may be tried in another region, and whether whole kinds may follow. */
 bool rescue_targets_may_repeat(const struct rescue_targets *targets, size_t service);
 bool rescue_targets_may_forward(const struct rescue_targets *targets, size_t service);
+/* Whether a request for this host would find another region now. It takes nothing from a budget. */
+bool rescue_targets_has_region(struct rescue_targets *targets, size_t service, struct span host);
 
 /* False if the steered name of the request's host excludes the region, or that is not known. */
 bool rescue_targets_allow_host(const struct rescue_targets *targets, size_t service,

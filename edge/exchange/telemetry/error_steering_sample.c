@@ -19,6 +19,7 @@
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/grpc_status.h"
 #include "edge/rescue/rescue_header.h"
+#include "edge/rescue/target_selection.h"
 
 enum { FIRST_CHECK_MS = 100 }; /* after the head; its first body bytes have been sent by then */
 
@@ -163,6 +164,16 @@ static enum outcome_result result_of_grpc_status(const struct http_head *head)
 	return result == OUTCOME_ERROR ? OUTCOME_BROKEN : result;
 }
 
+static bool request_can_leave(const struct exchange *x)
+{
+	struct rescue_targets *targets = x->config->rescue_targets;
+
+	if (!targets || x->from_edge || !x->service->conf->rescue || exchange_has_session(x))
+		return false;
+	return rescue_targets_may_forward(targets, exchange_service_at(x)) &&
+	       rescue_targets_has_region(targets, exchange_service_at(x), x->request->host);
+}
+
 /* A request that began before a reload says nothing about the new configuration. One for the
  * primary would fare the same if DNS had sent its client elsewhere. */
 static void send_outcome_sample(const struct exchange *x, struct outcome_sample sample)
@@ -176,6 +187,7 @@ static void send_outcome_sample(const struct exchange *x, struct outcome_sample 
 	if (sample.result != OUTCOME_ANSWERED || sample.took_ms >= ABANDONED_MS) {
 		set_sample_label(&sample, x->request);
 		sample.may_be_fatal = outcome_may_be_fatal(x);
+		sample.can_leave = request_can_leave(x);
 	}
 	outcome_recorder_add(x->ctx->outcomes, &sample);
 }
