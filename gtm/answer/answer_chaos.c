@@ -30,7 +30,7 @@ void answer_chaos(struct dns_response *a)
 	uint8_t proof[STALE_PROOF_BYTES];
 
 	if (a->ctx->stale && stale_challenge_answer(a->ctx->stale, loop_now(a->ctx->loop),
-						    a->ctx->secrets, q, proof))
+						    a->ctx->secrets, a->ctx->zones, q, proof))
 		text = span_of(proof, sizeof(proof));
 	size_t len = WIRE_RECORD_HEAD + 1 + text.len;
 

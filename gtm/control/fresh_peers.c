@@ -20,6 +20,7 @@
 #include "gtm/zone/zone_attachment.h"
 
 enum { MAX_PEERS = 64, MAX_PEER_ADDRS = 8, PUBLIC_PORT = 53, MAX_READS = 64 };
+enum { MAX_ZONES_PER_ROUND = 128 };
 
 /* The target of an NS record. */
 struct ns_peer {
@@ -27,7 +28,7 @@ struct ns_peer {
 	size_t name_len;
 	struct addr addrs[MAX_PEER_ADDRS];
 	size_t n_addrs;
-	mono_t lookup_at, fresh_until;
+	mono_t lookup_at;
 };
 
 struct peer_socket {
@@ -49,7 +50,8 @@ struct fresh_peers {
 	size_t n;
 	struct peer_socket sockets[2]; /* IPv4 and IPv6 */
 	mono_t opened_at;
-	uint64_t salt; /* of the challenges since then */
+	uint64_t salt; /* of the challenges since then, which have one configuration */
+	size_t next_zone;
 };
 
 /* ---- addresses ---- */
@@ -119,6 +121,7 @@ static void on_peer_response(void *arg)
 {
 	struct peer_socket *sock = arg;
 	struct fresh_peers *peers = sock->peers;
+	const struct gtm_config *config = peers->data->config;
 	uint8_t response[DNS_MIN_UDP];
 	struct stale_nonce nonce;
 
@@ -130,13 +133,13 @@ static void on_peer_response(void *arg)
 		if (!stale_challenge_verify(peers->data->secrets, span_of(response, (size_t)len),
 					    &nonce))
 			continue;
-		if (nonce.salt != peers->salt || nonce.server >= peers->n)
+		if (nonce.salt != peers->salt || nonce.zone >= config->gtm->dns.n_zones)
 			continue;
 		/* The lease counts from the challenge, so a replayed proof extends nothing. */
-		struct ns_peer *peer = &peers->all[nonce.server];
-		peer->fresh_until =
-			mono_max(peer->fresh_until,
-				 mono_add_ms(peers->opened_at, nonce.sent_ms + FRESH_LEASE_MS));
+		const mono_t until = mono_add_ms(peers->opened_at, nonce.sent_ms + FRESH_LEASE_MS);
+
+		if (until.ns > config->yields_until_ns[nonce.zone])
+			config->yields_until_ns[nonce.zone] = until.ns;
 	}
 }
 
@@ -171,31 +174,24 @@ static void open_peer_sockets(struct fresh_peers *peers)
 	}
 }
 
-static void send_challenge(const struct fresh_peers *peers, const uint8_t *query, struct addr to,
+static void send_challenge(const struct fresh_peers *peers, struct span query, struct addr to,
 			   uint16_t port)
 {
 	const struct peer_socket *sock = &peers->sockets[to.any.sa_family == AF_INET6];
 
 	addr_set_port(&to, port);
 	if (sock->peers)
-		(void)sendto(sock->io.fd, query, STALE_CHALLENGE_BYTES, 0, &to.any, to.len);
+		(void)sendto(sock->io.fd, query.at, query.len, 0, &to.any, to.len);
 }
 
 /* A GTM that listens on another port may be behind a port mapping, or its peers use that port. */
-static void challenge_peer(struct fresh_peers *peers, size_t index)
+static void challenge_peer(struct fresh_peers *peers, struct ns_peer *peer, struct span query)
 {
 	const struct gtm_dns_conf *dns = &peers->data->config->gtm->dns;
-	const mono_t now = loop_now(peers->thread.loop);
-	const struct stale_nonce nonce = { peers->salt, index,
-					   mono_diff_ms(now, peers->opened_at) };
 	uint16_t own_port = dns->n_listen ? addr_port(&dns->listen[0]) : PUBLIC_PORT;
-	struct ns_peer *peer = &peers->all[index];
-	uint8_t query[STALE_CHALLENGE_BYTES];
 
-	if (!mono_before(now, peer->lookup_at))
+	if (!mono_before(loop_now(peers->thread.loop), peer->lookup_at))
 		look_up_peer(peers, peer);
-	if (!stale_challenge_write(peers->data->secrets, &nonce, query))
-		return;
 	for (size_t i = 0; i < peer->n_addrs; i++) {
 		send_challenge(peers, query, peer->addrs[i], PUBLIC_PORT);
 		if (own_port != PUBLIC_PORT)
@@ -203,40 +199,71 @@ static void challenge_peer(struct fresh_peers *peers, size_t index)
 	}
 }
 
-/* ---- leases ---- */
-
-/* A new name is listed for the next challenges. */
-static mono_t peer_fresh_until(struct fresh_peers *peers, struct span name)
+/* Adds a new name. Returns NULL if the list is full. */
+static struct ns_peer *find_peer(struct fresh_peers *peers, struct span name)
 {
 	for (size_t i = 0; i < peers->n; i++) {
 		if (span_eq(span_of(peers->all[i].name, peers->all[i].name_len), name))
-			return peers->all[i].fresh_until;
+			return &peers->all[i];
 	}
 	MUST(name.len <= ZONE_MAX_NAME);
-	if (peers->n < MAX_PEERS) {
-		peers->all[peers->n] = (struct ns_peer){ .name_len = name.len };
-		memcpy(peers->all[peers->n++].name, name.at, name.len);
-	}
-	return MONO_ZERO;
+	if (peers->n == MAX_PEERS)
+		return NULL;
+	peers->all[peers->n] = (struct ns_peer){ .name_len = name.len };
+	memcpy(peers->all[peers->n].name, name.at, name.len);
+	return &peers->all[peers->n++];
 }
 
-static mono_t zone_fresh_until(struct fresh_peers *peers, const struct zone *zone)
+static void challenge_zone(struct fresh_peers *peers, size_t index)
 {
+	const struct zone *zone = zone_set_at(peers->data->zones, index);
 	const struct rrset_wire *set = zone_node_rrset(zone_first(zone), DNS_TYPE_NS);
-	uint8_t name[ZONE_MAX_NAME];
+	const struct stale_nonce nonce = {
+		peers->salt, index, mono_diff_ms(loop_now(peers->thread.loop), peers->opened_at)
+	};
+	uint8_t name[ZONE_MAX_NAME], query[STALE_CHALLENGE_BYTES];
+	size_t query_len =
+		stale_challenge_write(peers->data->secrets, &nonce, zone_name(zone), query);
 	struct rrset_reader reader;
-	mono_t until = MONO_ZERO;
 	size_t len;
 
-	if (!set)
-		return until;
+	if (!set || !query_len)
+		return;
 	rrset_read_begin(&reader, zone_name(zone), set, peers->packet);
 	while (rrset_read_next(&reader, peers->rdata, &len)) {
 		len = wire_read_name(span_of(peers->rdata, len), 0, name);
-		until = mono_max(until, peer_fresh_until(peers, span_of(name, len)));
+		struct ns_peer *peer = find_peer(peers, span_of(name, len));
+
+		if (peer)
+			challenge_peer(peers, peer, span_of(query, query_len));
 	}
-	return until;
 }
+
+static bool has_steered_names(const struct gtm_worker_config *data, size_t index)
+{
+	const struct zone *zone = zone_set_at(data->zones, index);
+
+	return !zone_is_unavailable(zone) &&
+	       (data->config->gtm->dns.zones[index].n_steer || zone_alias_names(zone).n);
+}
+
+static void challenge_zones(struct fresh_peers *peers)
+{
+	size_t n_zones = peers->data->config->gtm->dns.n_zones, n_sent = 0;
+
+	for (size_t i = 0; i < n_zones && n_sent < MAX_ZONES_PER_ROUND; i++) {
+		size_t index = peers->next_zone++ % n_zones;
+
+		if (!has_steered_names(peers->data, index))
+			continue;
+		challenge_zone(peers, index);
+		n_sent++;
+	}
+	loop_timer_set(&peers->timer,
+		       mono_add_ms(loop_now(peers->thread.loop), FRESH_CHALLENGE_MS));
+}
+
+/* ---- leases ---- */
 
 static void set_yielded(struct fresh_peers *peers, enum yielded_zones yielded)
 {
@@ -252,22 +279,16 @@ static void set_yielded(struct fresh_peers *peers, enum yielded_zones yielded)
 		LOG_INFO("steer.stale_ended");
 }
 
-static void renew_zone_leases(struct fresh_peers *peers)
+static void count_zone_leases(struct fresh_peers *peers)
 {
 	const struct gtm_config *config = peers->data->config;
 	size_t n_steered = 0, n_yielded = 0;
 
 	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
-		const struct zone *zone = zone_set_at(peers->data->zones, i);
-
-		if (zone_is_unavailable(zone))
+		if (!has_steered_names(peers->data, i))
 			continue;
-		if (!config->gtm->dns.zones[i].n_steer && !zone_alias_names(zone).n)
-			continue;
-		const mono_t until = zone_fresh_until(peers, zone);
-		config->yields_until_ns[i] = until.ns;
 		n_steered++;
-		n_yielded += mono_before(loop_now(peers->thread.loop), until);
+		n_yielded += loop_now(peers->thread.loop).ns < config->yields_until_ns[i];
 	}
 	set_yielded(peers, !n_yielded              ? YIELDS_NONE
 			   : n_yielded < n_steered ? YIELDS_SOME
@@ -295,23 +316,26 @@ static void on_peers_timer(void *arg)
 		loop_timer_set(&peers->timer, stale_at);
 		return;
 	}
-	renew_zone_leases(peers);
+	count_zone_leases(peers);
 	/* From a new port, a load balancer may send the challenge to another GTM than this one. */
 	if (!peers->yielded && mono_diff_ms(now, peers->opened_at) > FRESH_LEASE_MS)
 		open_peer_sockets(peers);
-	for (size_t i = 0; i < peers->n; i++)
-		challenge_peer(peers, i);
-	loop_timer_set(&peers->timer, mono_add_ms(now, FRESH_CHALLENGE_MS));
+	challenge_zones(peers);
 }
 
 static void on_peers_data(struct snapshot *snapshot, void *arg)
 {
 	struct fresh_peers *peers = arg;
+	struct gtm_worker_config *data = CONTAINER_OF(snapshot, struct gtm_worker_config, snapshot);
+	bool is_reload = data->config != peers->data->config;
 
 	gtm_worker_config_unref(peers->data);
-	peers->data = CONTAINER_OF(snapshot, struct gtm_worker_config, snapshot);
-	if (peers->yielded) /* a new configuration has no leases */
-		renew_zone_leases(peers);
+	peers->data = data;
+	if (!is_reload || !peers->opened_at.ns)
+		return;
+	/* A new configuration has no leases, and may number the zones differently. */
+	open_peer_sockets(peers);
+	challenge_zones(peers);
 }
 
 static void on_peers_end(void *arg)

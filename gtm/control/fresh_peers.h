@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fresh_peers: while this GTM's view is stale, challenges the name servers of its steered zones
- * (gtm/answer/stale_view.h). Each proof gives the zones of that server a short lease, during which
- * the workers answer their steered names with SERVFAIL. It has a thread of its own, because the
+ * (gtm/answer/stale_view.h). Each proof gives one zone a short lease, during which
+ * the workers answer its steered names with SERVFAIL. It has a thread of its own, because the
  * control thread may be what hangs. All functions are for the control thread.
  */
 #pragma once

@@ -153,6 +153,24 @@ def test_a_gtm_that_is_cut_off_yields_while_the_other_is_fresh(site):
     until(lambda: stale.says("steer.stale_ended"), "the end is logged")
 
 
+def test_a_stale_gtm_keeps_the_zones_that_the_fresh_one_cannot_answer(site):
+    fresh = site.gtms["gtm-2"]
+    for zone in "missing.example", "absent.example":
+        site.add_zone(zone, "gtm-1", "gtm-2")
+    zones = fresh.config["dns"]["zones"]
+    zones[-2:] = [{"name": "absent.example", "file": str(site.folder / "not-transferred"),
+                   "primaries": [{"address": f"127.0.0.1:{free_port()}"}]}]
+    fresh.write_config()
+    for gtm in site.gtms.values():
+        gtm.signal(signal.SIGHUP)
+    site.expect("gtm-1", "NOERROR", "www.absent.example")
+    site.expect("gtm-2", "SERVFAIL", "www.absent.example")
+    assert site.rcode("gtm-2", "www.missing.example") == "REFUSED"
+    with stalled(site.gtms["gtm-1"]):
+        site.expect("gtm-1", "SERVFAIL", f"www.{DELEGATED}")
+        assert [site.rcode("gtm-1", f"www.{zone}.example") for zone in ("missing", "absent")] == ["NOERROR"] * 2
+
+
 def test_a_gtm_whose_control_thread_hangs_yields(site):
     with stalled(site.gtms["gtm-1"]):
         site.lose_eu_west()

@@ -45,14 +45,23 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static struct span challenge(struct stage *stage)
+static struct span send_query(struct stage *stage, const uint8_t *query, size_t len)
+{
+	assert_int_not_equal(len, 0);
+	return span_of(response, answer_make(&stage->serving, span_of(query, len), &stage->resolver,
+					     ANSWER_UDP, response, sizeof(response)));
+}
+
+static struct span challenge_for(struct stage *stage, struct span zone)
 {
 	uint8_t query[STALE_CHALLENGE_BYTES];
 
-	assert_true(stale_challenge_write(asker, &nonce, query));
-	return span_of(response,
-		       answer_make(&stage->serving, span_of(query, sizeof(query)), &stage->resolver,
-				   ANSWER_UDP, response, sizeof(response)));
+	return send_query(stage, query, stale_challenge_write(asker, &nonce, zone, query));
+}
+
+static struct span challenge(struct stage *stage)
+{
+	return challenge_for(stage, zone_name(stage->zone));
 }
 
 static bool is_proof(struct span bytes)
@@ -75,7 +84,21 @@ static void only_a_fresh_gtm_of_the_cluster_gives_a_proof(void **state)
 	assert_false(is_proof(challenge(*state)));
 	view.current_ns = ns_from_now(SLACK_MS);
 	own[1].probe_key[0] ^= 1;
-	assert_int_equal(challenge(*state).len, STALE_CHALLENGE_BYTES);
+	assert_int_equal(challenge(*state).at[3] & 15, RCODE_REFUSED);
+}
+
+static void a_proof_is_only_for_a_zone_that_is_served(void **state)
+{
+	uint8_t query[STALE_CHALLENGE_BYTES], long_zone[ZONE_MAX_NAME] = { 0 };
+
+	assert_false(is_proof(challenge_for(*state, SPAN_LIT("\5other\4test\0"))));
+	assert_false(is_proof(challenge_for(*state, SPAN_LIT("\3geo\7example\4test\0"))));
+	size_t len = stale_challenge_write(asker, &nonce, SPAN_LIT("\7example\4text\0"), query);
+	query[len - 7] = 's'; /* example.test */
+	assert_false(is_proof(send_query(*state, query, len)));
+	assert_int_not_equal(stale_challenge_write(asker, &nonce, span_of(long_zone, 222), query),
+			     0);
+	assert_int_equal(stale_challenge_write(asker, &nonce, span_of(long_zone, 223), query), 0);
 }
 
 static void a_changed_or_short_response_is_no_proof(void **state)
@@ -121,6 +144,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		STAGED(only_a_fresh_gtm_of_the_cluster_gives_a_proof),
+		STAGED(a_proof_is_only_for_a_zone_that_is_served),
 		STAGED(a_changed_or_short_response_is_no_proof),
 		STAGED(steered_names_fail_only_while_stale_and_with_a_lease),
 	};
