@@ -219,14 +219,18 @@ static bool yield_to_fresh_gtm(struct dns_response *a, const struct name_lookup 
 }
 
 static ALWAYS_INLINE void count_steered(const struct dns_response *a,
-					const struct client_net *client, int region)
+					const struct client_net *client,
+					const struct steer_answer *chosen)
 {
+	int region = chosen->region;
+
 	metric_add(a->ctx->metrics, region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
 	query_stats_region(a->ctx->stats, region);
 	if (!a->ctx->askers)
 		return;
 	askers_add(a->ctx->askers, client, a->from);
-	sent_clients_add(&a->ctx->askers->sent, client, (uint8_t)region);
+	if (chosen->leads_to_edge)
+		sent_clients_add(&a->ctx->askers->sent, client, (uint8_t)region);
 }
 
 /* Returns the offset of the target if the answer is a CNAME, and else 0. */
@@ -255,7 +259,7 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		};
 		trace_steered(a->ctx, type, &client);
 	} else if (outcome == STEER_CHOSEN && steered != ZONE_NO_STEER) {
-		count_steered(a, &client, chosen.region);
+		count_steered(a, &client, &chosen);
 	}
 	if (chosen.is_fence_down && !a->ctx->trace)
 		metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);

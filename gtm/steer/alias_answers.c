@@ -593,6 +593,7 @@ static int flatten_from(const struct alias *start, const struct steer_table *ste
 		outcome = choose_alias_step(alias, steer, type, client, answer);
 		answer->ttl_s = MIN(answer->ttl_s, cname.ttl_s);
 		answer->scope_bits = MAX(answer->scope_bits, cname.scope_bits);
+		answer->leads_to_edge &= answer->region == cname.region;
 		answer->region = cname.region;
 		answer->is_fence_down |= cname.is_fence_down;
 		from = alias->steer;

@@ -376,6 +376,7 @@ static int fill_site_edges(struct steer_table *table, size_t name, uint8_t regio
 
 		if (!permille || edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
 			continue;
+		site->has_members = true;
 		double weight = signals_weight(edge_set->edges[i], edge_set->least_rps);
 		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i],
 					weight * (permille / (double)ALL_PERMILLE), opts);

@@ -139,7 +139,7 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 	answer->ttl_s = row->ttl_s;
 	answer->scope_bits = 0;
 	answer->region = -1;
-	answer->is_null = answer->has_short_ttl = false;
+	answer->is_null = answer->has_short_ttl = answer->leads_to_edge = false;
 	answer->is_fence_down = is_indirect &&
 				(table->conf->names[name].n_fences || row->is_fenced_tree) &&
 				steer_is_prohibited(table, name, type, client, &answer->scope_bits);
@@ -180,6 +180,8 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 		return STEER_CHOSEN;
 	}
 	choose_site_edges(site, client, level, answer);
+	answer->leads_to_edge =
+		row->sites[region].has_members && client->is_v4 == (family == STEER_A);
 	answer->region = region;
 	return STEER_CHOSEN;
 }

@@ -62,6 +62,8 @@ struct steer_answer {
 	uint8_t scope_bits; /* ECS scope, at most 32 for IPv4 (RFC 7871 7.2.1) */
 	bool is_null;       /* the record is the null address, or an HTTPS record in its place */
 	bool has_short_ttl; /* `ttl_s` limits the records too */
+	bool leads_to_edge; /* the addresses are of the client's family, and of the region's edges
+			     */
 	bool is_fence_down; /* no region of the client's geofence is up */
 	int region;         /* index in the configuration; n_regions: all regions; -1: fallback */
 };

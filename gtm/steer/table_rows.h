@@ -70,7 +70,8 @@ struct steer_site {
 	uint16_t n_refused;          /* published addresses that the configuration does not allow */
 	bool ipv6_lacks_http3;       /* set only if the name's `alpn` lists h3 */
 	bool is_cname;               /* its STEER_A edges are CNAME records, without an address */
-	bool has_lost_ipv4;          /* it has IPv4 addresses, and all are out of service */
+	bool has_members;   /* its addresses lead to edges of the cluster, which report arrivals */
+	bool has_lost_ipv4; /* it has IPv4 addresses, and all are out of service */
 };
 
 struct steer_row {                /* one steered name */

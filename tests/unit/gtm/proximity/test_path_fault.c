@@ -28,6 +28,7 @@ static struct world {
 	size_t n_gtms;
 	struct rtt_table *tables[N_REGIONS];
 	const char *version; /* of the edges */
+	size_t name;         /* that clients use */
 	int now_s;
 	struct net {            /* the /24s from IRISH on */
 		uint32_t gap_s; /* the mean; 0: nobody is there */
@@ -47,6 +48,7 @@ static void begin(uint64_t seed, size_t n_gtms, const char *www)
 	memset(&w, 0, sizeof(w));
 	rng_seed(&w.rng, seed);
 	w.n_gtms = n_gtms;
+	w.name = WEB;
 	for (size_t i = 0; i < n_gtms; i++)
 		w.gtms[i].bridge = bridge_new(TOP, www);
 	for (size_t i = 0; i < N_REGIONS; i++)
@@ -63,7 +65,7 @@ static void end(void)
 		rtt_table_free(w.tables[i]);
 }
 
-static struct cached query(uint32_t ip, bool has_ecs)
+static struct cached query_name(size_t name, uint32_t ip, bool has_ecs)
 {
 	struct gtm *gtm = &w.gtms[rng_below(&w.rng, (uint32_t)w.n_gtms)];
 	const uint32_t bytes = htonl(ip);
@@ -73,9 +75,15 @@ static struct cached query(uint32_t ip, bool has_ecs)
 			: client_net_of_addr(&from);
 	struct steer_answer answer;
 
-	assert_int_equal(steer_choose(gtm->bridge->table, WEB, DNS_TYPE_A, &client, &answer), 0);
-	sent_clients_add(&gtm->sent, &client, (uint8_t)answer.region);
+	assert_int_equal(steer_choose(gtm->bridge->table, name, DNS_TYPE_A, &client, &answer), 0);
+	if (answer.leads_to_edge)
+		sent_clients_add(&gtm->sent, &client, (uint8_t)answer.region);
 	return (struct cached){ answer.region, w.now_s + (int)answer.ttl_s };
+}
+
+static struct cached query(uint32_t ip, bool has_ecs)
+{
+	return query_name(w.name, ip, has_ecs);
 }
 
 static mono_t edge_clock(void)
@@ -343,6 +351,22 @@ static void networks_that_dns_sends_away_and_back_have_no_path_fault(void **stat
 	}
 }
 
+static void a_drain_of_edges_moves_nobody_away_from_the_endpoints_of_their_region(void **state)
+{
+	(void)state;
+	begin(1, 1, "probe: false, endpoints: {dublin: [192.0.2.1], paris: [192.0.2.2]}");
+	w.name = API;
+	run(60);
+	w.gtms[0].bridge->edges[DUBLIN].draining = true;
+	for (int i = 0; i < 300; i++) {
+		assert_int_equal(query_name(WEB, IRISH, true).region, DUBLIN);
+		run(1);
+		assert_warning(NULL);
+	}
+	assert_int_not_equal(w.nets[0].cached.region, DUBLIN);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -354,6 +378,8 @@ int main(void)
 		cmocka_unit_test(networks_that_dns_sends_away_and_back_have_no_path_fault),
 		cmocka_unit_test(
 			a_resolver_that_prefetches_for_nobody_causes_one_trial_and_no_warning),
+		cmocka_unit_test(
+			a_drain_of_edges_moves_nobody_away_from_the_endpoints_of_their_region),
 		cmocka_unit_test(loss_to_every_region_causes_one_short_trial),
 		cmocka_unit_test(an_outage_of_the_region_or_an_older_edge_is_no_path_fault),
 	};
