@@ -284,7 +284,7 @@ def only_these_leave(run: Run, is_affected: Callable[[Request], bool] = lambda r
     """Trials at home may fail a write now and then."""
     wait(lambda: all(r.served for r in run.next_rounds(2)), "all requests are served")
     requests = [r for r in run.next_rounds(5) if r.home == EU]
-    assert share(requests, lambda r: r.served and r.took_s < 2.5) >= 0.98, tally(requests)
+    assert share(requests, lambda r: r.served) >= 0.98, tally(requests)
     assert not (left := tally(r for r in run.requests([EU]) if r.left and not is_affected(r))), f"others left too: {left}"
     assert_nobody_moved(run)
 

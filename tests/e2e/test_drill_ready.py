@@ -208,7 +208,7 @@ def test_port_blackhole(runs):
 def test_origin_errors(runs):
     report = report_of(runs, "origin-errors")
     assert_in_order(report, MOVES)
-    assert seen_from(report, "eu-west")["errors"]["5xx"] > 0 and seen_from(report, "us-east")["failed"] == 0
+    assert report["errors"] == {}, "each request is repeated in another region"
 
 
 def test_slow_region(runs):

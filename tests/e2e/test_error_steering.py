@@ -37,7 +37,7 @@ def site(tmp_path_factory):
 
 def moves(site: Site, service: str) -> list[str]:
     return [line for line in site.gtms["gtm-1"].log().splitlines()
-            if f"name={host_of(service)} " in line and "requests failed" in line]
+            if f"name={host_of(service)} " in line and "requests fail" in line]
 
 
 def wait_until_moved(site: Site, service: str, region: str = EU) -> None:
@@ -64,10 +64,13 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
         for service, each in clients.items():
             regions = {result.region for result in each.wait_for_successes(12)}
             assert EU not in regions or service == "overloaded", service
+    assert re.search(r"\d+% of requests failed or were slow \(\d+ of \d+ sampled in 3 s, from \d+ client networks?\)",
+                     moves(site, "errors")[0])
+    until(lambda: site.state("errors") == "returning", "the return begins", 120)
 
 
-def test_the_reason_is_shown_with_its_numbers_and_clients_return_in_steps(site):
-    numbers = r"\d+% of requests failed or were slow \(\d+ of \d+ sampled in 3 s, from \d+ client networks?\)"
+def test_the_reason_is_shown_with_its_numbers_and_clients_return(site):
+    numbers = r"\d+% of requests fail at its origins, and are repeated or forwarded \(\d+ of \d+ sampled in 3 s\)"
     origin = site.origin(EU, "rescued")
     origin.answers["/"] = ERROR
     with Clients(site, "rescued", region=EU):  # their resolvers never ask again
@@ -85,7 +88,8 @@ def test_the_reason_is_shown_with_its_numbers_and_clients_return_in_steps(site):
         assert len(bodies) == len(set(bodies)), "no request reached two origins"
         until(lambda: site.status(f"{EU}-1")["rescue"]["requests"]["errors"], "it is counted")
         del origin.answers["/"]
-        until(lambda: any("returning in steps" in line for line in moves(site, "rescued")), "the return begins", 300)
+        until(lambda: site.standing("rescued")["admits_own_pct"] == 100 and site.standing("rescued")["up"], "clients return", 120)
+        assert f"origin={EU}" in post(next(attempts))[1]
 
 
 def slowly(first: bytes, rest: bytes):

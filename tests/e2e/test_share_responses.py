@@ -38,6 +38,7 @@ ROUTES = {
 shown = test_cache_poison.shown
 globals().update({name: test for module in (test_cache_poison, test_cache_sharing) for name, test in vars(module).items()
                   if name.startswith("test_") and {"site", "site1"} & set(inspect.signature(test).parameters)})
+del globals()["test_a_probe_without_a_proof_gets_fresh_responses_but_no_stale_ones"]  # only a standalone edge takes it for one
 
 
 @pytest.fixture(scope="module")

@@ -26,6 +26,7 @@ class Site(Rescuing):
             edge.config["forwarded"] = {"request_id": True, "request_id_response": True}
             edge.config["stores"] = [{"name": "main", "memory": "16MiB"}]
             edge.config["guards"] = [{"name": "staff", "access": [{"name": "others", "action": "deny"}]}]
+            edge.config["services"][0]["routes"][0]["proxy"]["repeat"] = False  # each failure has one record
             edge.config["services"][0]["routes"] += [
                 {"path": {"prefix": "/static/"}, "proxy": {"pool": "app"}, "cache": {"store": "main", "valid": {"200": "1h"}}},
                 {"path": {"prefix": "/shielded/"}, "proxy": {"pool": "app"},

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Edges forward as the first GTM tells them to, which hides their failures from the second."""
+"""Edges hide failures from clients by forwarding, but not from a GTM that missed their start."""
 from error_site import EU, Clients, Site
 from origin import plain
 from stall import stalled
@@ -27,8 +27,8 @@ def test_a_gtm_that_saw_no_failure_moves_its_clients_too(tmp_path):
             until(lambda: site.sees_all("gtm-2") and site.standing("shop", gtm="gtm-2").get("errors", {}).get("state") == "limited",
                   "gtm-2 limits the region", 60)
             until(lambda: EU not in regions_at(1), "gtm-2 moves its clients")
-            site.origin(EU, "shop").answers["/"] = plain("repaired\n")
             site.gtms["gtm-1"].stop()
-            until(lambda: regions_at(1) == {EU}, "gtm-2 has not made the move its own", 60)
+            clients.wait_for_successes(40)
+            assert EU not in regions_at(1), "gtm-2 has the edges' own reports"
     finally:
         site.stop()
