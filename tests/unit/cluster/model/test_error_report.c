@@ -11,28 +11,6 @@
 #include "core/base/obj.h"
 #include "core/base/rng.h"
 
-enum { KIND = 2, NETWORK = 3 };
-
-static void a_sum_keeps_the_kinds_and_the_networks_with_the_most_failures(void **state)
-{
-	(void)state;
-	struct error_counts sum = { 0 };
-
-	for (uint32_t i = 1; i <= 20; i++) {
-		struct error_counts one = { .all = { 100, i } };
-
-		error_counts_add_group(&one, (struct error_group){ KIND * i, { 50, i } });
-		error_counts_add_group(&one, (struct error_group){ NETWORK, { 10, 1 } });
-		error_counts_add_group(&one, (struct error_group){ 0, { 1, 0 } });
-		error_counts_add(&sum, &one);
-	}
-	assert_int_equal(sum.all.requests, 2000);
-	for (uint32_t i = 1; i <= 20; i++)
-		assert_int_equal(error_counts_group(&sum, KIND * i).failures,
-				 i > 20 - ERROR_MAX_KINDS ? i : 0);
-	assert_int_equal(error_counts_group(&sum, NETWORK).requests, 200);
-}
-
 static void parts_must_fit_into_the_whole(void **state)
 {
 	(void)state;
@@ -40,10 +18,13 @@ static void parts_must_fit_into_the_whole(void **state)
 		{ .all = { 10, 11 } },
 		{ .all = { 10, 5 }, .n_slow = 3, .n_refused = 3 },
 		{ .all = { 10, 5 }, .n_slow = 2, .n_refused = UINT32_MAX },
-		{ .all = { 10, 5 }, .suspects = { 3, 3 }, .ignored = { 3, 3 } },
+		{ .all = { 10, 5 }, .n_slow = 3, .n_busy = 3 },
+		{ .all = { 10, 5 }, .ignored = { 6, 6 } },
 		{ .all = { 10, 5 }, .ignored = { 6, 0 } },
-		{ .all = { 10, 5 }, .suspects = { 3, 3 }, .groups[0] = { KIND, { 3, 3 } } },
-		{ .all = { 10, 5 }, .groups[ERROR_MAX_KINDS] = { NETWORK, { 6, 6 } } },
+		{ .all = { 10, 5 }, .ignored = { 3, 3 }, .n_futile = 3 },
+		{ .all = { 10, 5 }, .n_futile = UINT32_MAX, .n_forwarded = 2, .n_proven = 2 },
+		{ .all = { 10, 5 }, .n_forwarded = 2, .n_proven = 3 },
+		{ .all = { 10, 5 }, .n_forwarded = 11 },
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(invalid); i++)
@@ -57,15 +38,16 @@ static struct error_counts random_counts(struct rng *rng, uint32_t service)
 	for (size_t i = 1 + rng_below(rng, 40); i-- > 0;) {
 		const struct error_ratio one = { 1, i == 0 || rng_below(rng, 2) };
 		struct error_counts sample = { .all = one };
-		uint32_t kind = 1 + (uint32_t)rng_below(rng, 9);
+		uint32_t *symptoms[] = { &sample.n_slow, &sample.n_refused, &sample.n_busy };
+		uint64_t kind = rng_below(rng, 3);
 
-		*(rng_below(rng, 2) ? &sample.n_slow : &sample.n_refused) = one.failures;
-		if (kind > 2)
-			sample.groups[0] = (struct error_group){ KIND * kind, one };
-		else
-			*(kind == 1 ? &sample.suspects : &sample.ignored) = one;
-		sample.groups[ERROR_MAX_KINDS] =
-			(struct error_group){ error_network_key(rng_below(rng, 10)), one };
+		*symptoms[rng_below(rng, ARRAY_LEN(symptoms))] = one.failures;
+		if (kind == 0)
+			sample.ignored = one;
+		sample.n_futile = kind == 1 && one.failures;
+		sample.n_forwarded = kind == 2;
+		sample.n_proven = kind == 2 && one.failures;
+		sample.broken_kinds = UINT64_C(1) << rng_below(rng, 64);
 		error_counts_add(&counts, &sample);
 	}
 	return counts;
@@ -134,15 +116,15 @@ static void a_total_keeps_the_worst_edges_apart_and_merges_before_it_drops(void 
 	}
 }
 
-/* Two edges fail for service 0, and the other services answer other regions' rows. */
-static struct error_report report_with_witnesses(uint32_t n_witnesses)
+/* Two edges fail for service 0, and the other services only forward requests. */
+static struct error_report report_with_forwarding(uint32_t n_services)
 {
 	struct error_report report = { .is_present = true };
-	struct error_counts row = { .all = { 10, 0 }, .groups[0] = { KIND, { 5, 0 } } };
+	struct error_counts row = { .all = { 10, 0 }, .n_forwarded = 5 };
 
-	for (row.service = 1; row.service <= n_witnesses; row.service++)
+	for (row.service = 1; row.service <= n_services; row.service++)
 		error_report_add_row(&report, &row);
-	row = (struct error_counts){ .all = { 10, 5 }, .groups[0] = { KIND, { 5, 5 } } };
+	row = (struct error_counts){ .all = { 10, 5 } };
 	for (row.edge = 1; row.edge <= 2; row.edge++)
 		error_report_add_row(&report, &row);
 	return report;
@@ -152,7 +134,7 @@ static void rows_without_failures_give_way_first(void **state)
 {
 	(void)state;
 	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
-	const struct load_fact load = { .errors = report_with_witnesses(ERROR_MAX_SERVICES) };
+	const struct load_fact load = { .errors = report_with_forwarding(ERROR_MAX_SERVICES) };
 	struct load_fact back;
 	uint8_t bytes[FACT_MAX_BYTES];
 
@@ -165,32 +147,75 @@ static void rows_without_failures_give_way_first(void **state)
 		assert_memory_equal(back.errors.rows, load.errors.rows,
 				    back.errors.n_rows * sizeof(*back.errors.rows));
 		assert_int_equal(back.errors.rows[1].edge, 2);
-		assert_true(back.errors.lacks_groups && !back.errors.is_truncated);
+		assert_false(back.errors.is_truncated);
 	}
 }
 
-static void groups_give_way_before_the_rows_of_edges(void **state)
+static struct error_counts unpack_row(struct span bytes)
+{
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+	struct load_fact load;
+
+	pb_decoder_init(&decoder, FACT_MAX_BYTES);
+	assert_true(fact_unpack_load(&decoder, bytes, &load));
+	assert_int_equal(load.errors.n_rows, 1);
+	return load.errors.rows[0];
+}
+
+static void the_results_of_experiments_add_up_and_survive_the_wire(void **state)
 {
 	(void)state;
-	struct error_report report = report_with_witnesses(0);
+	struct error_counts row = { .all = { 50, 20 },
+				    .n_busy = 1,
+				    .n_futile = 2,
+				    .n_forwarded = 9,
+				    .n_proven = 4,
+				    .broken_kinds = 1 };
+	struct load_fact load = { .errors.is_present = true };
+	uint8_t bytes[FACT_MAX_BYTES];
 
-	assert_false(report.lacks_groups);
-	error_report_shrink(&report);
-	error_report_shrink(&report);
-	assert_true(report.lacks_groups);
-	assert_int_equal(report.n_rows, 2);
-	assert_int_equal(error_counts_group(&report.rows[0], KIND).requests, 0);
+	error_report_add_row(&load.errors, &row);
+	row.broken_kinds = UINT64_C(1) << 63;
+	error_report_add_row(&load.errors, &row);
+	row = unpack_row(span_of(bytes, fact_pack_load(&load, bytes)));
+	assert_int_equal(row.n_busy, 2);
+	assert_int_equal(row.n_futile, 4);
+	assert_int_equal(row.n_forwarded, 18);
+	assert_int_equal(row.n_proven, 8);
+	assert_int_equal(row.broken_kinds, UINT64_C(1) << 63 | 1);
+}
+
+/* Its suspect networks count like all others, and its groups are skipped. */
+static void a_row_of_release_0_4_0_is_read(void **state)
+{
+	(void)state;
+	const struct error_counts row = unpack_row(
+		SPAN_LIT("\x08\x09\x10\x00\x3a\x4c\x0a\x48"
+			 "\x0d\x07\0\0\0\x10\x09"       /* service 7, at 9 requests a second */
+			 "\x18\x64\x20\x28"             /* 40 of 100 fail */
+			 "\x2d\0\0\0\0\x30\x1e\x38\x19" /* 25 of 30 in networks set apart */
+			 "\x45\0\0\0\0\x48\0\x50\0\x58\0\x60\0" /* required, and unused */
+			 "\x69\x07\0\0\0\0\0\0\0\x71\x03\0\0\0\0\0\0\0"
+			 "\x80\x01\x05"             /* 5 are slow */
+			 "\x90\x01\x14\x98\x01\x0f" /* 15 of 20 in suspect networks */
+			 "\xa2\x01\x04\x02\0\0\0\xaa\x01\x02\x0a\x0a" /* one group */
+			 "\x20\x01"));
+
+	assert_int_equal(row.service, 7);
+	assert_true(row.all.requests == 100 && row.all.failures == 40 && row.n_slow == 5);
+	assert_true(row.ignored.requests == 10 && row.ignored.failures == 10);
+	assert_true(!row.n_forwarded && !row.n_futile && !row.broken_kinds);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_sum_keeps_the_kinds_and_the_networks_with_the_most_failures),
 		cmocka_unit_test(parts_must_fit_into_the_whole),
 		cmocka_unit_test(rows_without_failures_give_way_first),
-		cmocka_unit_test(groups_give_way_before_the_rows_of_edges),
 		cmocka_unit_test(a_total_keeps_the_worst_edges_apart_and_merges_before_it_drops),
 		cmocka_unit_test(sums_stay_consistent_ordered_and_survive_the_wire),
+		cmocka_unit_test(the_results_of_experiments_add_up_and_survive_the_wire),
+		cmocka_unit_test(a_row_of_release_0_4_0_is_read),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -25,17 +25,16 @@ static int world_pack(size_t n_services, struct buf *out)
 
 		snprintf(regions[at], sizeof(regions[0]), "ap-southeast-%zu", at);
 		snprintf(services[service], sizeof(services[0]), "%050zu", service);
-		rows[i] =
-			(struct rescue_row){ services[service],
-					     regions[at],
-					     service == 7,
-					     { { regions[(at + 1) % N_REGIONS], 4095 },
-					       { regions[(at + 2) % N_REGIONS], 1000001 },
-					       { regions[(at + 3) % N_REGIONS], RESCUE_ANY_RPS } },
-					     3,
-					     (uint8_t)(service % (RESCUE_FORWARD_ALL + 1)),
-					     false,
-					     false };
+		rows[i] = (struct rescue_row){
+			services[service],
+			regions[at],
+			service == 7,
+			{ { regions[(at + 1) % N_REGIONS], 4095 },
+			  { regions[(at + 2) % N_REGIONS], 1000001 },
+			  { regions[(at + 3) % N_REGIONS], RESCUE_ANY_RPS } },
+			3,
+			.forward = (uint8_t)(service % (RESCUE_FORWARD_ALL + 1))
+		};
 	}
 	buf_init(out, GOSSIP_RECORD_MAX_BYTES);
 	return rescue_pack(rows, N_REGIONS * n_services, out);

@@ -26,8 +26,9 @@ static struct {
 
 static void gtm_says(size_t gtm, const char *first, const char *second)
 {
-	const struct rescue_row row = { "web", "home", false, { { first, 10 }, { second, 20 } },
-					2,     0,      false, false };
+	const struct rescue_row row = {
+		"web", "home", false, { { first, 10 }, { second, 20 } }, .n_targets = 2
+	};
 
 	buf_reset(&t.out);
 	assert_int_equal(rescue_pack(&row, 1, &t.out), 0);
@@ -144,8 +145,7 @@ static void a_full_note_leaves_room_for_the_edges(void **state)
 	size_t n = ARRAY_LEN(rows);
 
 	(void)state;
-	rows[0] =
-		(struct rescue_row){ "web", "home", false, { { "near", 10 } }, 1, 0, false, false };
+	rows[0] = (struct rescue_row){ "web", "home", false, { { "near", 10 } }, .n_targets = 1 };
 	for (size_t i = 1; i < n; i++) {
 		snprintf(names[i], sizeof(names[i]), "s%04zu", i);
 		rows[i] = (struct rescue_row){ .service = names[i], .region = "home" };

@@ -34,7 +34,9 @@ static void add(struct outcome_windows *windows, uint32_t network, uint32_t kind
 					 error_network_key(2ULL * network),
 					 .is_unsteered = true,
 					 .weight = 1 };
+	static struct orders orders;
 
+	windows->orders = &orders;
 	outcome_windows_add(windows, &sample, 1);
 	sample.class = OUTCOME_ORIGIN;
 	sample.is_unsteered = false;

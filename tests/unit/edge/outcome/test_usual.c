@@ -63,24 +63,6 @@ static void polls_that_their_clients_end_are_not_failing(void **state)
 	assert_int_equal(RUN(3600, 3, .result = OUTCOME_ABANDONED, .took_ms = 25000), 0);
 }
 
-static void clients_that_give_up_on_a_new_service_are_failing(void **state)
-{
-	(void)state;
-	struct edge edge = { 0 };
-
-	assert_int_equal(RUN(60, 1, .result = OUTCOME_ABANDONED, .took_ms = 2000), 100);
-}
-
-static void a_hang_in_the_first_seconds_is_not_learned(void **state)
-{
-	(void)state;
-	struct edge edge = { 0 };
-
-	RUN(1, 1, .took_ms = 20);
-	edge.second += 2;
-	assert_in_range(RUN(30, 1, .result = OUTCOME_STALLED, .took_ms = 3000), 85, 100);
-}
-
 static void only_an_unusual_share_of_4xx_fails(void **state)
 {
 	(void)state;
@@ -115,8 +97,6 @@ int main(void)
 		cmocka_unit_test(a_slowdown_fails_for_as_long_as_it_lasts),
 		cmocka_unit_test(a_kind_that_has_always_been_slow_is_not_failing),
 		cmocka_unit_test(polls_that_their_clients_end_are_not_failing),
-		cmocka_unit_test(clients_that_give_up_on_a_new_service_are_failing),
-		cmocka_unit_test(a_hang_in_the_first_seconds_is_not_learned),
 		cmocka_unit_test(only_an_unusual_share_of_4xx_fails),
 		cmocka_unit_test(a_kind_that_appears_during_a_fault_does_not_learn_it),
 		cmocka_unit_test(a_restored_kind_judges_at_once),

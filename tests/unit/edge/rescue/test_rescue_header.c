@@ -81,12 +81,31 @@ static void what_would_break_a_head_or_a_log_is_not(void **state)
 	arena_fini(&arena);
 }
 
+/* Without it, the flags are one byte, as release 0.4.0 writes them. */
+static void an_experiment_is_marked_in_a_second_flag_byte(void **state)
+{
+	struct rescue_header read, sent = { .service = SPAN_LIT("\1\1"), .is_fill = true };
+	CLEANUP(arena_fini) struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 1 << 20);
+	assert_true(addr_parse(SPAN_LIT("192.0.2.7:4711"), &sent.conn.remote));
+	assert_true(addr_parse(SPAN_LIT("192.0.2.1:443"), &sent.conn.local));
+	for (int is_experiment = 0; is_experiment <= 1; is_experiment++) {
+		sent.is_experiment = is_experiment;
+		assert_true(crosses(sent, &arena, &read));
+		assert_int_equal(read.is_experiment, is_experiment);
+		assert_true(read.is_fill && span_eq(read.service, sent.service));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_is_said_is_read),
 		cmocka_unit_test(http_version_is_kept),
 		cmocka_unit_test(what_would_break_a_head_or_a_log_is_not),
+		cmocka_unit_test(an_experiment_is_marked_in_a_second_flag_byte),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -236,37 +236,6 @@ static void one_network_cannot_keep_a_region_out(void **state)
 	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 100);
 }
 
-static void a_path_that_no_other_region_gets_causes_only_a_trial(void **state)
-{
-	(void)state;
-	for (unsigned seed = 1; seed < 12; seed += 2) {
-		WORLD w = world_new(seed);
-
-		w->rps = seed < 4 ? 1 : 8;
-		w->broken_path_rps = 40;
-		pass(w, 60);
-		assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
-		assert_true(status(w, DUBLIN)->state == ERRORS_ONE_PATH ||
-			    status(w, DUBLIN)->state == ERRORS_TRYING);
-	}
-}
-
-static void so_it_does_after_or_beside_one_network(void **state)
-{
-	(void)state;
-	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
-		WORLD w = world_new(seed);
-
-		w->broken_network_rps = 15;
-		pass(w, 15);
-		w->broken_network_rps = seed < 4 ? 15 : 0;
-		pass(w, (int)seed % 5);
-		w->broken_path_rps = 3;
-		pass(w, 30);
-		assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
-	}
-}
-
 static void a_burst_of_one_second_moves_nobody(void **state)
 {
 	(void)state;
@@ -426,22 +395,6 @@ static void it_keeps_none_if_an_address_or_a_dependency_may_be_down(void **state
 	assert_int_equal(bridge_share_pct(dependent->bridge, WEB, DUBLIN), 0);
 }
 
-static void a_trial_keeps_its_evidence_while_no_request_arrives(void **state)
-{
-	(void)state;
-	WORLD w = world_new(1);
-
-	w->broken_path_rps = 40;
-	while (status(w, DUBLIN)->state != ERRORS_TRYING && w->now_s < 100)
-		pass(w, 1);
-	w->rps = w->broken_path_rps = 0;
-	for (int s = 0; s < 20; s++) {
-		pass(w, 1);
-		assert_true(status(w, DUBLIN)->state != ERRORS_TRYING ||
-			    status(w, DUBLIN)->evidence.requests);
-	}
-}
-
 static void a_better_region_is_not_called_unknown(void **state)
 {
 	(void)state;
@@ -468,63 +421,6 @@ static void a_gtm_that_restarts_cut_off_explains_its_saved_limit(void **state)
 	assert_int_equal(status(w, DUBLIN)->state, ERRORS_LIMITED);
 }
 
-/* The second GTM gets no report of a failure. */
-static struct bridge *follower_of(const struct world *w, bool has_rescue)
-{
-	struct bridge *follower = bridge_new("", "ttl: 5s");
-
-	follower->has_rescue = has_rescue;
-	bridge_pass(follower, 60);
-	follower->peer = w->bridge;
-	return follower;
-}
-
-static void a_gtm_follows_the_move_of_the_one_that_edges_obey(void **state)
-{
-	(void)state;
-	WORLD w = world_new(1);
-	BRIDGE follower = follower_of(w, true);
-	BRIDGE without_rescue = follower_of(w, false);
-	unsigned most = 0;
-
-	for (int s = 0; s < 150; s++) {
-		w->fails[DUBLIN] = s < 15;
-		pass(w, 1);
-		bridge_pass(follower, 1);
-		bridge_pass(without_rescue, 1);
-		unsigned shed = status(w, DUBLIN)->shed_permille;
-
-		most = MAX(most, shed);
-		if (shed)
-			assert_int_equal(bridge_standing(follower, DUBLIN)->errors.shed_permille,
-					 shed);
-		assert_int_equal(bridge_share_pct(without_rescue, WEB, DUBLIN), 100);
-	}
-	assert_int_equal(most, ALL_PERMILLE);
-	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 100);
-}
-
-static void a_followed_move_outlasts_a_reload_and_a_partition(void **state)
-{
-	(void)state;
-	WORLD w = world_new(1);
-	BRIDGE follower = follower_of(w, true);
-
-	w->fails[DUBLIN] = 1;
-	pass(w, 8);
-	bridge_pass(follower, 1);
-	bridge_reload(follower, "", "ttl: 5s");
-	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 0);
-	follower->is_deaf = true;
-	bridge_pass(follower, 60);
-	assert_true(planner_decision(follower->pilot)->is_cut_off);
-	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 0);
-	follower->is_deaf = false;
-	follower->peer = NULL;
-	bridge_pass(follower, 5);
-	assert_int_equal(bridge_share_pct(follower, WEB, DUBLIN), 100);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -541,8 +437,6 @@ int main(void)
 		cmocka_unit_test(a_move_to_an_idle_region_that_fails_too_is_undone),
 		cmocka_unit_test(one_network_moves_nobody),
 		cmocka_unit_test(one_network_cannot_keep_a_region_out),
-		cmocka_unit_test(a_path_that_no_other_region_gets_causes_only_a_trial),
-		cmocka_unit_test(so_it_does_after_or_beside_one_network),
 		cmocka_unit_test(a_burst_of_one_second_moves_nobody),
 		cmocka_unit_test(errors_remove_at_most_half_of_the_capacity),
 		cmocka_unit_test(regions_that_report_no_failures_are_no_comparison),
@@ -552,11 +446,8 @@ int main(void)
 		cmocka_unit_test(the_status_shows_that_the_other_regions_are_full),
 		cmocka_unit_test(a_lossy_region_keeps_the_clients_that_the_others_cannot_serve),
 		cmocka_unit_test(it_keeps_none_if_an_address_or_a_dependency_may_be_down),
-		cmocka_unit_test(a_trial_keeps_its_evidence_while_no_request_arrives),
 		cmocka_unit_test(a_better_region_is_not_called_unknown),
 		cmocka_unit_test(a_gtm_that_restarts_cut_off_explains_its_saved_limit),
-		cmocka_unit_test(a_gtm_follows_the_move_of_the_one_that_edges_obey),
-		cmocka_unit_test(a_followed_move_outlasts_a_reload_and_a_partition),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,18 +12,10 @@
 
 #include "core/base/obj.h"
 
-enum { CART = 2, FIRST_NETWORK = 3, SECOND_NETWORK = 5 };
-
 static const struct errors_conf conf = { .threshold_pct = 5 };
 static const struct evidence_step step = { &conf, MS_PER_S };
 
-/* A window with requests for the cart, and `n_others` that succeed. */
-static struct evidence_window cart(uint32_t requests, uint32_t failures, uint32_t n_others)
-{
-	return (struct evidence_window){ { .all = { requests + n_others, failures },
-					   .groups = { { CART, { requests, failures } } } },
-					 .is_measured = true };
-}
+#define WINDOW(...) ((struct evidence_window){ { __VA_ARGS__ }, .is_measured = true })
 
 static struct verdict run(struct evidence *evidence, int seconds, struct evidence_window here,
 			  struct evidence_window there)
@@ -41,78 +33,74 @@ static void only_a_lasting_failure_above_the_threshold_is_confirmed(void **state
 	(void)state;
 	struct evidence evidence = { 0 };
 
-	run(&evidence, 600, cart(100, 4, 0), cart(0, 0, 0));
+	run(&evidence, 600, WINDOW(.all = { 100, 4 }), WINDOW(.all = { 0, 0 }));
 	assert_false(evidence_is_open(&evidence));
-	run(&evidence, 6, cart(100, 100, 0), cart(0, 0, 0));
+	run(&evidence, 6, WINDOW(.all = { 100, 100 }), WINDOW(.all = { 0, 0 }));
 	assert_false(evidence.is_confirmed);
-	run(&evidence, 2, cart(100, 100, 0), cart(0, 0, 0));
+	run(&evidence, 2, WINDOW(.all = { 100, 100 }), WINDOW(.all = { 0, 0 }));
 	assert_true(evidence.is_confirmed);
-	run(&evidence, 2, cart(100, 0, 0), cart(0, 0, 0));
+	run(&evidence, 2, WINDOW(.all = { 100, 0 }), WINDOW(.all = { 0, 0 }));
 	assert_false(evidence_is_open(&evidence));
 }
 
-static void a_kind_is_compared_with_the_same_kind(void **state)
+static void a_peer_is_better_only_if_it_clearly_fails_less(void **state)
 {
 	(void)state;
-	assert_int_equal(JUDGE(cart(30, 30, 70), cart(3, 0, 97)).comparison, COMPARISON_BETTER);
-	assert_int_equal(JUDGE(cart(30, 30, 70), cart(0, 0, 100)).comparison, COMPARISON_NEW_KINDS);
-	const struct verdict verdict = JUDGE(cart(30, 30, 70), cart(3, 3, 97));
-	assert_int_equal(verdict.comparison, COMPARISON_NO_BETTER);
-	assert_true(verdict.is_confined && verdict.kinds_fail_there);
+	const struct evidence_window here = WINDOW(.all = { 100, 30 });
+
+	assert_int_equal(JUDGE(here, WINDOW(.all = { 100, 1 })).comparison, COMPARISON_BETTER);
+	assert_int_equal(JUDGE(here, WINDOW(.all = { 100, 25 })).comparison, COMPARISON_NO_BETTER);
+	assert_int_equal(JUDGE(here, WINDOW(.all = { 0, 0 })).comparison, COMPARISON_UNKNOWN);
 }
 
-/* An idle region gets only rescued requests, for URLs that fail everywhere. */
-static void kinds_that_begin_to_fail_together_are_not_compared_with_others(void **state)
+static void a_peer_that_forwards_its_failures_is_no_better(void **state)
 {
 	(void)state;
-	for (uint32_t n_kinds = 1; n_kinds <= ERROR_MAX_KINDS; n_kinds++) {
-		struct evidence evidence = { 0 };
-		struct evidence_window failing = { { .all = { 2 * n_kinds, 2 * n_kinds } },
-						   .is_measured = true };
+	const struct evidence_window there = WINDOW(.all = { 100, 0 }, .n_forwarded = 30);
 
-		for (uint32_t i = 0; i < n_kinds; i++)
-			failing.counts.groups[i] = (struct error_group){ CART + 2 * i, { 2, 2 } };
-		run(&evidence, ERROR_WINDOW_S, failing, failing);
-		run(&evidence, 4, cart(0, 0, 0), cart(0, 0, 75));
-		run(&evidence, 20, cart(0, 0, 0), cart(0, 0, 0));
-		assert_int_equal(run(&evidence, 1, cart(2, 2, 0), cart(2, 2, 0)).comparison,
-				 COMPARISON_NO_BETTER);
-	}
+	assert_int_equal(JUDGE(WINDOW(.all = { 100, 30 }), there).comparison, COMPARISON_NO_BETTER);
 }
 
-static void all_requests_of_an_older_edge_stand_for_each_kind(void **state)
+static void failed_repeats_outweigh_a_lower_error_rate(void **state)
 {
 	(void)state;
-	struct evidence_window old = { { .all = { 50, 0 } },
-				       .is_measured = true,
-				       .lacks_groups = true };
+	const struct evidence_window here = WINDOW(.all = { 100, 30 }, .n_futile = 30);
 
-	assert_int_equal(JUDGE(cart(30, 30, 70), old).comparison, COMPARISON_BETTER);
-	old.counts.all.failures = 50;
-	assert_int_equal(JUDGE(cart(30, 30, 70), old).comparison, COMPARISON_NO_BETTER);
+	assert_int_equal(JUDGE(here, WINDOW(.all = { 100, 0 })).comparison, COMPARISON_NO_BETTER);
 }
 
-static void one_network_gets_no_trial_and_two_do(void **state)
+static void a_kind_that_is_broken_everywhere_hides_no_other(void **state)
 {
 	(void)state;
-	struct evidence_window here = { { .all = { 100, 40 }, .suspects = { 40, 40 } },
-					.is_measured = true };
-	struct error_group *networks = &here.counts.groups[ERROR_MAX_KINDS];
+	struct evidence_window here = WINDOW(.all = { 100, 30 }, .broken_kinds = 1);
+	const struct evidence_window there = WINDOW(.all = { 100, 3 }, .broken_kinds = 1);
 
-	networks[0] = (struct error_group){ FIRST_NETWORK, { 20, 20 } };
-	assert_int_equal(JUDGE(here, cart(50, 0, 0)).comparison, COMPARISON_ONE_NETWORK);
-	networks[1] = (struct error_group){ SECOND_NETWORK, { 20, 20 } };
-	assert_int_equal(JUDGE(here, cart(50, 0, 0)).comparison, COMPARISON_NEW_CLIENTS);
+	assert_int_equal(JUDGE(here, there).comparison, COMPARISON_NO_BETTER);
+	here.counts.broken_kinds = 3;
+	assert_int_equal(JUDGE(here, there).comparison, COMPARISON_BETTER);
+}
+
+static void one_failing_network_is_no_fault_of_the_region(void **state)
+{
+	(void)state;
+	struct evidence_window here =
+		WINDOW(.all = { 100, 40 }, .networks = 15, .failed_networks = 1);
+	const struct evidence_window there = WINDOW(.all = { 100, 0 });
+
+	assert_int_equal(JUDGE(here, there).comparison, COMPARISON_ONE_NETWORK);
+	here.counts.failed_networks = 3;
+	assert_int_equal(JUDGE(here, there).comparison, COMPARISON_BETTER);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_a_lasting_failure_above_the_threshold_is_confirmed),
-		cmocka_unit_test(a_kind_is_compared_with_the_same_kind),
-		cmocka_unit_test(kinds_that_begin_to_fail_together_are_not_compared_with_others),
-		cmocka_unit_test(all_requests_of_an_older_edge_stand_for_each_kind),
-		cmocka_unit_test(one_network_gets_no_trial_and_two_do),
+		cmocka_unit_test(a_peer_is_better_only_if_it_clearly_fails_less),
+		cmocka_unit_test(a_peer_that_forwards_its_failures_is_no_better),
+		cmocka_unit_test(failed_repeats_outweigh_a_lower_error_rate),
+		cmocka_unit_test(a_kind_that_is_broken_everywhere_hides_no_other),
+		cmocka_unit_test(one_failing_network_is_no_fault_of_the_region),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,8 +36,6 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 		.n_services = N_SERVICES + bridge->n_more,
 	};
 	MUST(member->services);
-	if (bridge->has_rescue)
-		member->rescue_addr = member->addresses[0];
 	for (size_t i = 0; i < N_SERVICES; i++)
 		member->services[i] = (struct view_service){
 			services[i], edge->health[i],

@@ -32,7 +32,7 @@ struct bridge {
 		bool load_is_share;
 		struct span region_rtts;
 	} edges[MAX_EDGES];
-	bool has_second, has_rescue;
+	bool has_second;
 	size_t n_further; /* edges in Dublin, after the second */
 	size_t n_more;    /* idle services that edges have besides: "x000" … */
 	bool is_deaf;

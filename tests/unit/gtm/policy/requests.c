@@ -61,7 +61,9 @@ static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool 
 					 .kind = error_kind_key(hash_fixed(SPAN_NONE, pattern)),
 					 .directory = path > w->n_paths && pattern == path ? 0 : 2,
 					 .took_ms = took_ms,
-					 .min_slow_ms = SLOW_MS };
+					 .min_slow_ms = SLOW_MS,
+					 .is_read = true,
+					 .is_busy = fails && is_overloaded(w, region) };
 
 	if (took_ms > STALL_MS) {
 		struct outcome_sample stall = sample;
@@ -174,15 +176,13 @@ static void report_dublin_total(struct world *w)
 	}
 }
 
-/* A cut may deepen in its first seconds. Dublin's, which end its trials, do not count. */
+/* A cut may deepen in its first seconds. Dublin's do not count. */
 static void count_decisions(struct world *w)
 {
 	w->n_ejected_s += planner_decision(w->bridge->pilot)->n_ejected > 0;
 	for (int region = 0; region < N_REGIONS; region++) {
 		unsigned shed = status(w, region)->shed_permille;
 
-		if (status(w, region)->state == ERRORS_TRYING)
-			continue;
 		w->n_limited_s += shed > 0;
 		if (region != DUBLIN && shed > w->shed[region] + 100 &&
 		    w->now_s > w->cut_s[region] + CUT_S) {
@@ -193,6 +193,13 @@ static void count_decisions(struct world *w)
 	}
 }
 
+static void add_sample(struct world *w, struct late_sample *late)
+{
+	late->sample.is_long_poll = w->has_answered_poll[late->edge];
+	w->has_answered_poll[late->edge] |= late->sample.took_ms == POLL_MS;
+	outcome_windows_add(&w->windows[late->edge], &late->sample, 1);
+}
+
 void pass(struct world *w, int seconds)
 {
 	for (; seconds > 0; seconds--, w->now_s++) {
@@ -201,12 +208,8 @@ void pass(struct world *w, int seconds)
 		memset(w->served, 0, sizeof(w->served));
 		send_requests(w);
 		for (size_t i = 0; i < w->n_late[slot]; i++)
-			outcome_windows_add(&w->windows[w->late[slot][i].edge],
-					    &w->late[slot][i].sample, 1);
+			add_sample(w, &w->late[slot][i]);
 		w->n_late[slot] = 0;
-		for (size_t i = 0; i < (size_t)MAX_EDGES * MAX_EDGES; i++)
-			outcome_windows_watch(&w->windows[i / MAX_EDGES],
-					      &w->reports[i % MAX_EDGES]);
 		for (size_t edge = 0; edge < MAX_EDGES; edge++)
 			report(w, edge);
 		if (w->dublin_is_large)
@@ -238,6 +241,7 @@ struct world *world_cold(unsigned seed, const char *top)
 	for (size_t i = 0; i < MAX_NETWORKS; i++)
 		w->networks[i].ip = NOWHERE + 256 * (uint32_t)rng_below(&w->rng, 1 << 16);
 	for (size_t i = 0; i < MAX_EDGES; i++) {
+		w->windows[i].orders = &w->orders;
 		w->reports[i].is_present = true;
 		w->bridge->edges[i].errors = &w->reports[i];
 		w->bridge->edges[i].says_no_capacity = true;

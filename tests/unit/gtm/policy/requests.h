@@ -43,6 +43,8 @@ struct world {
 	struct client_network networks[MAX_NETWORKS], crawlers[MAX_NETWORKS],
 		parisians[MAX_NETWORKS];
 	struct outcome_windows windows[MAX_EDGES];
+	struct orders orders; /* no worker follows them: these edges have no rescue */
+	bool has_answered_poll[MAX_EDGES];
 	struct error_report reports[MAX_EDGES];
 	double load_rps[MAX_EDGES], n_now[MAX_EDGES], served[N_REGIONS];
 	struct late_sample {

@@ -28,6 +28,7 @@ static void assert_rescue_goes_to(const struct bridge *b, int active)
 
 		assert_true(rescue_unpack(planner_record(b->pilot, RECORD_RESCUE_TARGETS),
 					  conf->regions[region].name, &arena, &rows, &n));
+		rows += n > 1 && strcmp(rows[0].service, RESCUE_KEEP_PREFIX) == 0;
 		assert_string_equal(rows[0].service, "web");
 		assert_int_equal(rescue_row_is_passive(rows), region != active);
 		assert_int_equal(rows[0].n_targets, 1);

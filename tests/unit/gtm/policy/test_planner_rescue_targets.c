@@ -124,6 +124,57 @@ static void weight_0_is_a_target_only_without_another(void **state)
 	assert_string_equal(advice(b, "dublin", "web").targets[0].region, "paris");
 }
 
+static void a_much_smaller_region_comes_last_unless_it_states_its_capacity(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	for (int region = 0; region < N_REGIONS; region++) {
+		b->edges[region].says_no_capacity = true;
+		b->edges[region].load_rps[WEB] = region == PARIS ? 5 : 500;
+	}
+	bridge_pass(b, 120);
+	const struct rescue_row row = advice(b, "dublin", "web");
+
+	assert_int_equal(row.n_targets, 3);
+	assert_string_equal(row.targets[0].region, "virginia");
+	assert_string_equal(row.targets[2].region, "paris");
+	assert_string_equal(advice(b, "paris", "web").targets[0].region, "dublin");
+	b->edges[PARIS].says_no_capacity = false;
+	bridge_pass(b, 10);
+	assert_string_equal(advice(b, "dublin", "web").targets[0].region, "paris");
+}
+
+static void edges_forward_nothing_for_errors_where_an_operator_forces_it_up(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+	struct region_override up = { "dublin", "web", .kind = OVERRIDE_UP,
+				      .to_permille = ALL_PERMILLE };
+
+	bridge_order(b, up);
+	assert_non_null(advice(b, "dublin", "keep web").service);
+	assert_null(advice(b, "dublin", "keep ").service);
+	assert_null(advice(b, "paris", "keep web").service);
+	up = (struct region_override){ "paris", "", .kind = OVERRIDE_UP,
+				       .to_permille = ALL_PERMILLE, .duration_s = 60 };
+	bridge_order(b, up);
+	assert_non_null(advice(b, "paris", "keep ").service);
+	bridge_pass(b, 90);
+	assert_null(advice(b, "paris", "keep ").service);
+}
+
+static void edges_forward_nothing_for_errors_while_that_steering_is_off(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("steering: {errors: {max_capacity: 0}}", "");
+
+	assert_true(advice(b, "dublin", "keep ").service && advice(b, "paris", "keep ").service);
+	assert_int_equal(advice(b, "dublin", "web").n_targets, 3); /* for repeats */
+	bridge_reload(b, "", "");
+	assert_null(advice(b, "dublin", "keep ").service);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -134,6 +185,9 @@ int main(void)
 		cmocka_unit_test(no_target_is_outside_a_geofence_of_the_region),
 		cmocka_unit_test(of_too_many_the_needy_and_the_busy_are_told),
 		cmocka_unit_test(weight_0_is_a_target_only_without_another),
+		cmocka_unit_test(a_much_smaller_region_comes_last_unless_it_states_its_capacity),
+		cmocka_unit_test(edges_forward_nothing_for_errors_where_an_operator_forces_it_up),
+		cmocka_unit_test(edges_forward_nothing_for_errors_while_that_steering_is_off),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
