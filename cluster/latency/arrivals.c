@@ -79,8 +79,7 @@ int32_t arrivals_overdue_at_s(const struct arrivals *arrivals)
 {
 	int n = arrivals->n_gaps, mean = arrivals->mean_gap;
 
-	if (arrivals->state == PATH_STOPPED || n < PATH_STEADY_GAPS ||
-	    n * mean < PATH_STEADY_S * GAP_UNITS_PER_S)
+	if (arrivals->state == PATH_STOPPED || n * mean < PATH_STEADY_S * GAP_UNITS_PER_S)
 		return INT32_MAX;
 	int pause_s = (mean * PATH_GAP_MEANS / n + PATH_GAP_DEVIATIONS * arrivals->gap_deviation) /
 		      GAP_UNITS_PER_S;

@@ -29,7 +29,7 @@ int path_fault_add(struct rtt_network *network, size_t n_regions, uint8_t region
 		if (!fault)
 			return err_new(-ENOMEM);
 		fault->region = NO_REGION;
-		fault->last_s = fault->ignores_answers_until_s = LONG_AGO_S;
+		fault->last_s = LONG_AGO_S;
 		network->fault = fault;
 	}
 	(void)arrivals_merge(&fault->in[region], row, rtt_clock_s(now));
@@ -104,7 +104,7 @@ static bool arrives_nowhere(const struct path_review *review)
 /* Within this time, the clients of a steady network follow a change in DNS. */
 static int32_t follow_time_s(const struct path_context *context)
 {
-	return context->refresh_s + PATH_FOLLOW_S;
+	return context->refresh_s + PATH_SILENCE_S;
 }
 
 /* The first region in the ranking can be suspected long after the network's last arrival there:
@@ -124,12 +124,12 @@ static bool is_silence_suspected(const struct path_review *review, uint8_t regio
 		return false;
 	int32_t sent_s = network_sent_s(review, region);
 
-	if (sent_s <= MAX(fault->ignores_answers_until_s, context->changed_s[region]))
+	if (sent_s <= context->changed_s[region])
 		return false;
 	if (sent_s <= fault->in[region].last_s)
 		return false;
-	if (arrives_nowhere(
-		    review)) /* requests to another region may outlast the answer a little */
+	/* Requests to another region may outlast the answer a little. */
+	if (arrives_nowhere(review))
 		return sent_s > fault->last_s - PATH_CONFIRM_S;
 	return sent_s > context->now_s - follow_time_s(context);
 }
@@ -162,8 +162,8 @@ static void avoid_region(const struct path_review *review)
 static bool is_path_suspected(const struct path_review *review, uint8_t region)
 {
 	if (!(review->context->up & region_bit(region))) {
-		review->fault->in[region].state =
-			PATH_UNKNOWN; /* its clients have been sent away */
+		/* Its clients have been sent away. */
+		review->fault->in[region].state = PATH_UNKNOWN;
 		return false;
 	}
 	return review->fault->in[region].state == PATH_LOSSY ? is_loss_suspected(review, region)
@@ -175,8 +175,6 @@ static void review_usual_path(const struct path_review *review)
 	const struct path_context *context = review->context;
 	struct path_fault *fault = review->fault;
 
-	if (review->network->exploring != NO_REGION)
-		fault->ignores_answers_until_s = context->now_s;
 	if (fault->region == NO_REGION || !is_path_suspected(review, fault->region)) {
 		enter_path_phase(review, PATH_USUAL);
 		for (size_t i = 0; i < context->baseline->n_regions; i++) {

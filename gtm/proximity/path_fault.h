@@ -26,7 +26,7 @@ struct path_fault {
 	int32_t moved_s;
 	int32_t phase_s; /* when the phase or the suspicion began */
 	int32_t retry_s;
-	int32_t ignores_answers_until_s, ignores_loss_until_s;
+	int32_t ignores_loss_until_s;
 	int32_t last_s;       /* the latest arrival in any region */
 	struct arrivals in[]; /* by region */
 };

@@ -29,12 +29,11 @@ struct prox_pin {
 };
 
 struct prox_leaf {
-	uint32_t base;     /* the index of the leaf that would be here without measurements */
-	uint16_t pin;      /* 1 + the index of the first matching pin; 0: none */
-	uint8_t exploring; /* the region that its clients are exploring; or NO_REGION */
-	uint8_t impaired;  /* a region that its clients fail to reach, or are retrying; or NO_REGION
-			    */
-	bool is_known;     /* the database locates it, or it is a measured private network */
+	uint32_t base;      /* the index of the leaf that would be here without measurements */
+	uint16_t pin;       /* 1 + the index of the first matching pin; 0: none */
+	uint8_t exploring;  /* the region that its clients are exploring; or NO_REGION */
+	uint8_t impaired;   /* a region that its clients avoid or are retrying; or NO_REGION */
+	bool is_known;      /* the database locates it, or it is a measured private network */
 	uint8_t rankings[]; /* all regions, the best first, once for each enum rank_mode */
 };
 

@@ -194,7 +194,7 @@ static void blocked_and_lossy_networks_move_alone_and_return(void **state)
 		run(900);
 		assert_at_home_from(2);
 		assert_in_range(w.nets[0].n_failed, 1, n_gtms == 1 ? 60 : 130);
-		assert_in_range(w.nets[1].n_failed, 1, 90);
+		assert_in_range(w.nets[1].n_failed, 1, 40);
 		w.nets[0].blocked = w.nets[1].loss_pct[DUBLIN] = 0;
 		run(260);
 		assert_warning(NULL);
