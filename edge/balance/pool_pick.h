@@ -15,18 +15,10 @@
 #pragma once
 
 #include "edge/origin/origin_stats.h"
+#include "edge/origin/pool_conf.h"
 
 struct origin; /* edge/origin/origin.h; opaque here */
 struct pool;
-
-enum pool_policy {
-	POOL_ROUND_ROBIN,       /* smooth and weighted */
-	POOL_LEAST_CONNECTIONS, /* fewest requests in flight per weight */
-	POOL_RANDOM_TWO,        /* the better of two random origins, by latency * load */
-	POOL_CLIENT_HASH,       /* consistent hash of the client address */
-	POOL_HASH,              /* consistent hash of a configured key */
-	POOL_FIRST_AVAILABLE,   /* in configuration order */
-};
 
 enum pool_table { POOL_RING, POOL_MAGLEV };
 

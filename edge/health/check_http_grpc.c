@@ -51,7 +51,10 @@ static void on_check_response(const struct http_call_response *response, void *a
 {
 	struct check_fetch *check = OBJ_CAST(struct check_fetch, arg, CHECK_FETCH_KIND);
 	char reason[CHECK_REASON_BYTES] = "";
-	struct check_result result = { .has_response = response->r >= 0, .reason = reason };
+	struct check_result result = { .has_response = response->r >= 0,
+				       .is_unanswered =
+					       response->r == -ETIMEDOUT && !response->status,
+				       .reason = reason };
 
 	/* libcurl's text would name localhost and a port. */
 	if (response->connect_errno && check->target->addr.any.sa_family == AF_UNIX)

@@ -34,6 +34,7 @@ enum { CHECK_REASON_BYTES = 96 };
 struct check_result {
 	bool passed;
 	bool has_response;           /* of an HTTP or gRPC check */
+	bool is_unanswered;          /* likewise: it timed out before the response headers */
 	const char *reason;          /* "" if it passed; valid during the callback */
 	int64_t certificate_until_s; /* expiry; 0: no certificate was seen */
 };

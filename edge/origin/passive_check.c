@@ -29,6 +29,7 @@ struct passive_check {
 	mono_t waits_since;           /* for any response; zero: no request has been sent since */
 	bool has_dropped;             /* a request, and has answered none since */
 	bool sends_request;           /* the running check does, after it has connected */
+	bool needs_response;          /* and otherwise it passes unless it times out */
 	mono_t check_at, trial_at;    /* the earliest next ones */
 	void (*on_change)(void *arg);
 	void *arg;
@@ -58,8 +59,6 @@ static void passive_set_fault(struct passive_check *check, enum origin_fault fau
 	struct passive_health *health = &check->stats->passive;
 	const struct passive_health before = *health;
 
-	check->waits_since = MONO_ZERO;
-	check->has_dropped = false;
 	if (fault == ORIGIN_NO_FAULT && before.fault == ORIGIN_NO_FAULT)
 		return;
 	if (fault != before.fault) {
@@ -94,8 +93,8 @@ static void on_passive_result(const struct check_result *result, void *arg)
 	char reason[CHECK_REASON_BYTES];
 
 	check->running = NULL;
-	check->check_at = mono_add_ms(now, ORIGIN_RECHECK_MS);
-	if (was_request && !result->has_response) {
+	if (was_request &&
+	    (check->needs_response ? !result->has_response : result->is_unanswered)) {
 		snprintf(reason, sizeof(reason), "no response: %s", result->reason);
 		passive_set_fault(check, ORIGIN_SILENT, reason, now);
 	} else if (!was_request && !result->passed) {
@@ -107,12 +106,19 @@ static void on_passive_result(const struct check_result *result, void *arg)
 	}
 }
 
+static void passive_forget_signs(struct passive_check *check)
+{
+	check->waits_since = MONO_ZERO;
+	check->has_dropped = false;
+}
+
 static void passive_read_signs(struct passive_check *check, mono_t now)
 {
 	const unsigned signs = origin_stats_take_signs(check->stats);
 
 	if (signs & ORIGIN_SIGN_ANSWERED) {
 		check_cancel(TAKE(check->running));
+		passive_forget_signs(check);
 		passive_set_fault(check, ORIGIN_NO_FAULT, "", now);
 	} else if (signs) {
 		check->has_dropped |= signs & ORIGIN_SIGN_DROPPED;
@@ -122,11 +128,15 @@ static void passive_read_signs(struct passive_check *check, mono_t now)
 		passive_set_fault(check, ORIGIN_UNREACHABLE, "a connection failed", now);
 }
 
-static bool passive_suspects_silence(const struct passive_check *check, mono_t now)
+/* They may be long polls, so this is no reason to move clients that have sessions at the origin. */
+static bool passive_requests_wait(const struct passive_check *check, mono_t now)
 {
-	return check->stats->passive.fault == ORIGIN_SILENT || check->has_dropped ||
-	       (check->waits_since.ns && origin_stats_busy(check->stats) &&
-		mono_diff_ms(now, check->waits_since) >= ORIGIN_SILENCE_MS);
+	const struct pool_conf *pool = check->pool;
+
+	if (pool->sticky.set || pool->balance == POOL_CLIENT_HASH || pool->balance == POOL_HASH)
+		return false;
+	return check->waits_since.ns && origin_stats_busy(check->stats) &&
+	       mono_diff_ms(now, check->waits_since) >= ORIGIN_SILENCE_MS;
 }
 
 void passive_check_poll(struct passive_check *check, bool is_alone, mono_t now)
@@ -142,7 +152,8 @@ void passive_check_poll(struct passive_check *check, bool is_alone, mono_t now)
 	}
 	if (check->running || mono_before(now, check->check_at))
 		return;
-	const bool seems_silent = passive_suspects_silence(check, now);
+	check->needs_response = fault == ORIGIN_SILENT || check->has_dropped;
+	const bool seems_silent = check->needs_response || passive_requests_wait(check, now);
 	/* Configured rules of ejection replace this one. */
 	check->sends_request = seems_silent && !is_alone && !pool_ejects(pool);
 	/* A required pool may get no requests. HTTP/2 requests wait on a dead connection, whereas
@@ -150,6 +161,9 @@ void passive_check_poll(struct passive_check *check, bool is_alone, mono_t now)
 	if (fault == ORIGIN_NO_FAULT && !check->sends_request && !pool->is_required &&
 	    (!seems_silent || pool->protocol == POOL_HTTP1))
 		return;
+	if (seems_silent)
+		passive_forget_signs(check);
+	check->check_at = mono_add_ms(now, ORIGIN_RECHECK_MS);
 	if (origin_stats_drill_down(check->stats))
 		passive_set_fault(check, ORIGIN_UNREACHABLE, "failure injected by a drill", now);
 	else

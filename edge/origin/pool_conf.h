@@ -8,6 +8,15 @@
 #include "edge/health/health_conf.h"
 #include "edge/origin/outlier_conf.h"
 
+enum pool_policy {
+	POOL_ROUND_ROBIN,       /* smooth and weighted */
+	POOL_LEAST_CONNECTIONS, /* fewest requests in flight per weight */
+	POOL_RANDOM_TWO,        /* the better of two random origins, by latency * load */
+	POOL_CLIENT_HASH,       /* consistent hash of the client address */
+	POOL_HASH,              /* consistent hash of a configured key */
+	POOL_FIRST_AVAILABLE,   /* in configuration order */
+};
+
 enum pool_protocol {
 	POOL_HTTP1,
 	POOL_HTTP2, /* over TLS by ALPN, else by prior knowledge */

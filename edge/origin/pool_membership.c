@@ -187,6 +187,9 @@ static int endpoint_start_passive(const struct watched_server *server, struct en
 
 	if (!stats)
 		return err_new(-ENOMEM);
+	/* Nothing has updated the verdict while the pool had a health check. */
+	if (server->pool->running && server->pool->running->conf->health_check.set)
+		stats->passive = (struct passive_health){ 0 };
 	/* The stats do not survive a binary upgrade. */
 	if (setup->health.state == ORIGIN_DOWN && !watch->previous)
 		stats->passive =

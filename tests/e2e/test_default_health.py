@@ -8,11 +8,11 @@ import pytest
 from clients import curl
 from cluster import CLIENTS, WWW, Cluster
 from deaf import Deaf
-from health_site import Site
+from health_site import FAST, Site
 from origin import Origin, plain
 from wait import until
 
-PAIRS = ("drops", "hangs", "rolling", "poison", "picky", "errors")
+PAIRS = ("drops", "hangs", "rolling", "poison", "picky", "errors", "polls", "sticky", "required", "undone")
 
 
 def drop(seen, peer):
@@ -26,7 +26,9 @@ class Pools(Site):
         self.program.config["workers"] = 1
         self.pairs = {name: (self.make("red"), self.make("green")) for name in PAIRS}
         for name, pair in self.pairs.items():
-            self.pool(name, [origin.address for origin in pair])
+            self.pool(name, [origin.address for origin in pair], **({"sticky": {"cookie": "origin"}} if name == "sticky" else {}))
+        self.program.config["services"].append({"name": "needy", "hosts": ["needy.test"], "required_pools": ["required"],
+                                                "routes": [{"respond": {"status": 200}}]})
         self.lone, self.deaf, self.over = self.make("lone"), Deaf(), threading.Event()
         self.pool("lone", [self.lone.address])
         self.pool("deaf", [self.deaf.address, self.make("green").address], connect_timeout="500ms")
@@ -64,11 +66,41 @@ def test_origin_that_closes_every_connection_is_left_until_it_responds(site):
     until(lambda: "red" in site.who("drops", 2), "red gets requests")
 
 
-def test_origin_that_hangs_is_left_before_any_request_has_timed_out(site):
-    red, _ = site.pairs["hangs"]
+@pytest.mark.parametrize("pool", ("hangs", "required"))
+def test_origin_that_hangs_is_left_before_any_request_has_timed_out(site, pool):
+    red, _ = site.pairs[pool]
     red.answers["/"] = lambda seen, peer: site.over.wait(120)
-    until(lambda: site.get("hangs", "/", "-m", "1") and site.is_ejected("hangs") == [True, False], "red is ejected", 40)
-    assert site.who("hangs", 10, "-m", "3")["green"] >= 9
+    until(lambda: site.get(pool, "/", "-m", "1") and site.is_ejected(pool) == [True, False], "red is ejected", 40)
+    assert site.who(pool, 10, "-m", "3")["green"] >= 9
+
+
+@pytest.mark.parametrize("pool", ("polls", "sticky"))
+def test_long_poll_ejects_no_origin_that_ignores_the_check(site, pool):
+    """nginx drops an unknown host with `return 444`. A bare Socket.IO server never responds to `/`."""
+    def poll(seen, peer):
+        site.over.wait(7.5 if pool == "sticky" else 4.5)
+        peer.sock.sendall(plain("news"))
+
+    for origin in site.pairs[pool]:
+        origin.answers |= {"/poll": poll, "/": drop if pool == "polls" else lambda seen, peer: site.over.wait(120)}
+    assert site.get(pool, "/poll", "-m", "60").body == "news"
+    assert not site.log("origin.ejected", pool)
+
+
+def test_verdict_does_not_outlast_a_health_check(site):
+    red, _ = site.pairs["undone"]
+    pool = next(pool for pool in site.program.config["pools"] if pool["name"] == "undone")
+    red.stop()
+    until(lambda: site.who("undone", 2) == {"green": 2} and site.health("undone")[0] == "down", "red is down")
+    pool["health_check"] = {**FAST, "tcp": {}}
+    site.reload()
+    red.start()
+    site.is_now("undone", "up", "up")
+    before = site.log("origin.up", "undone")
+    del pool["health_check"]
+    site.reload()
+    until(lambda: "red" in site.who("undone", 2), "red gets requests")
+    assert site.log("origin.up", "undone") == before
 
 
 def test_unreachable_origin_is_waited_for_only_until_it_is_known(site):
