@@ -147,7 +147,6 @@ bool stale_apply(struct view *view)
 			continue;
 		member->details_id = 0;
 		any = true;
-		member->records[RECORD_PROBE_RESULTS] = SPAN_NONE;
 		if (member->roles & ROLE_EDGE)
 			member->records[RECORD_REACH] = SPAN_NONE;
 		member->records[RECORD_RESCUE_TARGETS] = SPAN_NONE;

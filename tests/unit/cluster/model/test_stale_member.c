@@ -21,7 +21,7 @@ static struct view *view_of(const char *edges)
 			.staleness = staleness,
 			.services = web,
 			.n_services = 1,
-			.records[RECORD_PROBE_RESULTS] = SPAN_LIT("probes"),
+			.records[RECORD_REACH] = SPAN_LIT("probes"),
 		};
 	}
 	return view;
@@ -85,8 +85,8 @@ static void probe_results_of_a_stale_member_are_dropped(void **state)
 
 	(void)state;
 	stale_apply(view);
-	assert_int_not_equal(view->members[0].records[RECORD_PROBE_RESULTS].len, 0);
-	assert_int_equal(view->members[1].records[RECORD_PROBE_RESULTS].len, 0);
+	assert_int_not_equal(view->members[0].records[RECORD_REACH].len, 0);
+	assert_int_equal(view->members[1].records[RECORD_REACH].len, 0);
 	view_unref(view);
 }
 
