@@ -313,7 +313,7 @@ static int64_t removal_wait_ms(const struct probed_target *at, enum probe_verdic
 		return CONFIRM_MS;
 	if (RULE(confirm_client_probes) && at->target.layer != LAYER_BASIC)
 		return CONFIRM_MS;
-	if (RULE(confirm_after_everywhere) && at->entry->verdict == VERDICT_EVERYWHERE)
+	if (at->entry->verdict == VERDICT_EVERYWHERE)
 		return CONFIRM_MS;
 	return at->may_be_firewall ? CONFIRM_MS : 0;
 }
@@ -338,8 +338,7 @@ static void follow_verdict(struct probes_update *update, const struct probed_tar
 	bool fails = verdict >= VERDICT_SPREADING;
 	mono_t now = update->now;
 	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
-	bool is_suspect = RULE(spare_suspect_edges) && at->target.edge &&
-			  at->target.edge->state == MEMBER_SUSPECT;
+	bool is_suspect = at->target.edge && at->target.edge->state == MEMBER_SUSPECT;
 
 	entry->failing_since = fails || (at->may_fail && verdict == VERDICT_PASSES)
 				       ? mono_min(entry->failing_since, now)

@@ -30,7 +30,7 @@ static bool client_probe_is_ignored(const struct probes_update *update,
 	if (!port || !port->candidate || !(votes->n_ok + votes->n_failed))
 		return true;
 	const struct probe_health *connects = &port->candidate->votes->all;
-	if (RULE(client_probe_quorum) && at->target.layer <= LAYER_TLS &&
+	if (at->target.layer <= LAYER_TLS &&
 	    votes->n_ok + votes->n_failed < MIN(connects->n_ok, (int)QUORUM_VOTES))
 		return true;
 	return RULE(closed_port_first) && at->votes->outcome != REACH_UNRELIABLE &&
@@ -240,12 +240,11 @@ static enum probe_peers_state compare_with_peers(const struct probes_update *upd
 		return PEERS_FAIL;
 	if (target_has_no_peers(at))
 		return PEERS_NONE;
-	if (RULE(fails_only_here) && fails_only_here(update, at))
+	if (fails_only_here(update, at))
 		return PEERS_PASS;
 	if (RULE(probe_fails_everywhere) && probe_fails_everywhere(at))
 		return PEERS_FAIL;
-	if (RULE(troubled_peers) && may_be_loss &&
-	    (at->paths->troubled_regions & ~(UINT64_C(1) << at->target.region)))
+	if (may_be_loss && (at->paths->troubled_regions & ~(UINT64_C(1) << at->target.region)))
 		return PEERS_TROUBLED;
 	return PEERS_PASS;
 }
