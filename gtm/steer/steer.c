@@ -124,6 +124,12 @@ static void choose_null_address(const struct steer_row *row, uint16_t type,
 	answer->signatures = record->signatures;
 }
 
+static bool is_arrival_expected(const struct steer_site *site, enum steer_family family,
+				const struct client_net *client)
+{
+	return site->has_members && client->is_v4 == (family == STEER_A);
+}
+
 static int choose_in_row(const struct steer_table *table, size_t name, uint16_t type,
 			 const struct client_net *client, bool is_indirect,
 			 struct steer_answer *answer)
@@ -180,8 +186,7 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 		return STEER_CHOSEN;
 	}
 	choose_site_edges(site, client, level, answer);
-	answer->leads_to_edge =
-		row->sites[region].has_members && client->is_v4 == (family == STEER_A);
+	answer->leads_to_edge = is_arrival_expected(&row->sites[region], family, client);
 	answer->region = region;
 	return STEER_CHOSEN;
 }
