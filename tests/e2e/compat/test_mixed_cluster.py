@@ -101,6 +101,13 @@ def test_failed_origins_cause_failover_and_rescue(cluster, sides):
     wait_for_steering(cluster, one, one)
 
 
+def test_the_released_edge_serves_a_repeat(cluster):
+    old, new = cluster.settle().sides
+    cluster.origins[f"{new.region}-origin-1"].answers["/repeated"] = plain("broken\n", "500 Internal Server Error")
+    until(lambda: old.region.encode() in cluster.get(new.edge, "/repeated", "127.0.0.9").body, "the released edge serves it")
+    assert cluster.metric(new.edge.name, 'meridian_edge_rescued_total{cause="repeat"}') == 1
+
+
 def test_both_gtms_read_the_traffic_of_both_edges(cluster):
     old, new = cluster.settle().sides
 
