@@ -187,7 +187,6 @@ static void send_outcome_sample(const struct exchange *x, struct outcome_sample 
 	if (sample.result != OUTCOME_ANSWERED || sample.took_ms >= ABANDONED_MS) {
 		set_sample_label(&sample, x->request);
 		sample.may_be_fatal = outcome_may_be_fatal(x);
-		sample.can_leave = request_can_leave(x);
 	}
 	outcome_recorder_add(x->ctx->outcomes, &sample);
 }
@@ -408,6 +407,7 @@ static void track_outcome(struct exchange *x, bool is_decisive)
 	outcome->sample.is_extra = weight == 0;
 	outcome->sample.is_read = http_method_is_safe(x->request->method);
 	outcome->sample.is_safe = exchange_can_repeat(x);
+	outcome->sample.can_leave = request_can_leave(x); /* while the client's stream is open */
 	x->outcome->waits_since = x->outcome->paused_since = MONO_NEVER;
 	loop_timer_init(&x->outcome->progress, x->ctx->loop, on_progress_timer, x);
 	loop_timer_init(&x->outcome->stall, x->ctx->loop, on_stall_timer, x);
