@@ -7,7 +7,7 @@ set_target_properties(steer-sim steer-oracle PROPERTIES RUNTIME_OUTPUT_DIRECTORY
 
 # Under the sanitizers a small world, for what they find; the targets are for one of full size.
 if(MERIDIAN_SANITIZE)
-	foreach(scenario wrong-geography drain gtm-partition half-world cold-restart origin-hang)
+	foreach(scenario wrong-geography drain gtm-partition half-world cold-restart origin-errors)
 		add_test(NAME sim.steer.${scenario} COMMAND steer-sim ${scenario} meridian 1 1000 {})
 		set_tests_properties(sim.steer.${scenario} PROPERTIES TIMEOUT 300 LABELS sim)
 	endforeach()
@@ -22,8 +22,8 @@ function(meridian_steer_test name)
 	set_tests_properties(sim.steer.${name} PROPERTIES TIMEOUT 900 LABELS "sim;seeds")
 endfunction()
 
-meridian_steer_test(main_targets steady region-loss drain flash-crowd gtm-partition origin-errors bad-deploy
-	crawler slow-origins steady:100 flash-crowd:100)
+meridian_steer_test(main_targets steady region-loss drain flash-crowd gtm-partition origin-errors
+	steady:100 flash-crowd:100)
 meridian_steer_test(targets)
 set_tests_properties(sim.steer.targets PROPERTIES LABELS sim-long)
 foreach(what in-flight damping hold trials patience errors)

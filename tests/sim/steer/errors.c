@@ -9,63 +9,34 @@
 
 #include "core/base/hash.h"
 
-enum { SAMPLES_PER_S = 128, N_PATHS = 50, BROKEN_PATH = 1, CRAWLER_IP = 1, WARM_S = 30 };
+enum { SAMPLES_PER_S = 128, N_PATHS = 50, WARM_S = 30 };
 
 double errors_ratio(const struct region *region)
 {
 	double capacity_rps = region_capacity_rps(region);
 	double served = capacity_rps > 0 ? fmin(1, capacity_rps / fmax(region->load_rps, 1)) : 1;
 
-	return 1 - served * (1 - region->faults.ratio);
+	return 1 - served * (1 - region->fault_ratio);
 }
 
-static bool has_failures(const struct region *region)
+static void add_sample(struct world_traffic *traffic, struct region *region, uint32_t ip)
 {
-	return errors_ratio(region) > 0 || region->faults.on_one_path > 0 ||
-	       region->faults.from_crawler > 0;
-}
+	uint64_t path = rng_below(&traffic->sampling, N_PATHS);
+	bool fails = rng_unit(&traffic->sampling) < errors_ratio(region);
 
-static struct error_second *second_of(struct region *region, int at_s)
-{
-	return &region->seconds[(size_t)at_s % ARRAY_LEN(region->seconds)];
-}
-
-static void add_sample(struct world_traffic *traffic, struct region *region, int at_s, uint32_t ip)
-{
-	struct rng *rng = &traffic->sampling;
-	uint64_t path = BROKEN_PATH + 1 + rng_below(rng, N_PATHS);
-	bool fails = rng_unit(rng) < errors_ratio(region);
-
-	if (rng_unit(rng) < traffic->regions[VICTIM].faults.on_one_path) {
-		path = BROKEN_PATH;
-		fails |= region->faults.on_one_path > 0;
-	}
-	if (rng_unit(rng) < region->faults.from_crawler) {
-		ip = CRAWLER_IP + (uint32_t)rng_below(rng, region->faults.n_crawlers);
-		fails = true;
-	}
-	uint32_t took_ms =
-		MAX(region->faults.takes_ms,
-		    region == &traffic->regions[VICTIM] ? traffic->scenario->victim_ms : 0);
-	struct error_second *second = second_of(
-		region,
-		at_s + (fails && region->faults.hang ? STALL_S : (int)(took_ms / MS_PER_S)));
-
-	if (second->n < ARRAY_LEN(second->samples))
-		second->samples[second->n++] = (struct outcome_sample){
+	if (region->n_samples < MAX_SAMPLES)
+		region->samples[region->n_samples++] = (struct outcome_sample){
 			.service = error_service_key("web"),
 			.result = fails ? OUTCOME_ERROR : OUTCOME_ANSWERED,
 			.network = error_network_key(hash_fixed(span_of(&ip, sizeof(ip)), 0)),
 			.kind = error_kind_key(hash_fixed(SPAN_NONE, path)),
 			.directory = 2,
-			.took_ms = took_ms,
-			.min_slow_ms = SLOW_MS,
-			.is_busy = region->faults.ratio <= 0 && errors_ratio(region) > 0
+			.is_busy = fails && region->fault_ratio <= 0,
 		};
 }
 
 /* `odds`: for each region, the samples that one request a second yields. */
-static void sample_second(struct world_traffic *traffic, const double *odds, int at_s)
+static void sample_second(struct world_traffic *traffic, const double *odds)
 {
 	for (size_t i = 0; i < traffic->n_providers * PROVIDER_NETS; i++) {
 		const struct provider *provider = &traffic->providers[i / PROVIDER_NETS];
@@ -76,8 +47,7 @@ static void sample_second(struct world_traffic *traffic, const double *odds, int
 		double rps = client->weight * traffic->regions[provider->hub].demand;
 		for (int n = (int)(rps * odds[client->region] + rng_unit(&traffic->sampling));
 		     n > 0; n--)
-			add_sample(traffic, &traffic->regions[client->region], at_s,
-				   (uint32_t)i << 8);
+			add_sample(traffic, &traffic->regions[client->region], (uint32_t)i << 8);
 	}
 }
 
@@ -96,13 +66,12 @@ static bool has_reported_failures(const struct world_traffic *traffic, int at_s)
 
 static void report(struct region *region, int at_s)
 {
-	struct error_second *second = second_of(region, at_s);
 	struct error_counts counts = { 0 };
 	static struct orders no_workers;
 
 	region->windows.orders = &no_workers;
-	outcome_windows_add(&region->windows, second->samples, second->n);
-	second->n = 0;
+	outcome_windows_add(&region->windows, region->samples, region->n_samples);
+	region->n_samples = 0;
 	(void)outcome_windows_count(&region->windows, "web", &counts);
 	outcome_windows_advance(&region->windows);
 	counts.load_rps =
@@ -114,10 +83,8 @@ static void report(struct region *region, int at_s)
  * another fails. */
 static bool is_sampled(const struct world_traffic *traffic, const struct region *region)
 {
-	return has_failures(region) || region->faults.takes_ms ||
-
-	       (traffic->now_s >= HOUR_S - WARM_S &&
-		(traffic->now_s < HOUR_S || traffic->scenario->victim_ms));
+	return errors_ratio(region) > 0 ||
+	       (traffic->now_s >= HOUR_S - WARM_S && traffic->now_s < HOUR_S);
 }
 
 void errors_step(struct world_traffic *traffic)
@@ -131,7 +98,7 @@ void errors_step(struct world_traffic *traffic)
 		odds[i] = fmin(1, SAMPLES_PER_S / fmax(traffic->regions[i].load_rps, 1));
 	for (int at_s = traffic->now_s; at_s < traffic->now_s + traffic->step_s; at_s++) {
 		if (any)
-			sample_second(traffic, odds, at_s);
+			sample_second(traffic, odds);
 		for (size_t i = 0; i < N_PLACES; i++)
 			report(&traffic->regions[i], at_s);
 	}

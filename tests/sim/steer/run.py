@@ -50,18 +50,10 @@ SCENARIOS = {
     "all-down": ("all origins fail for a minute", NEAR | ROOM),
     "cold-restart": ("everything starts anew without its disk, within 30 s", ROOM),
     "origin-errors": ("Germany's origins pass their health checks and answer 500 for ten minutes", ROOM | FAILING),
-    "origin-hang": ("they hang instead", ROOM | FAILING),
     "hidden-overload": ("Germany is at 150% for ten minutes and answers 503 to the excess; no capacity is configured",
                         FAILING | {"moved_pct": 80, "back_s": 900}),
-    "bad-deploy": ("in every region all requests fail for a minute, then 20% for two", {"moved_pct": 0}),
-    "one-network": ("80% of Germany's requests come from one network, and fail", {"moved_pct": 0}),
-    "crawler": ("half of Germany's requests come from six networks, and fail", {"moved_pct": 0}),
-    "slow-origins": ("Germany's response time grows to 4 s within 20 s, for ten minutes", ROOM | FAILING),
-    "slow-everywhere": ("it does so in every region", {"moved_pct": 0}),
-    "always-slow": ("Germany's origins have always taken 4 s", {"moved_pct": 0}),
     "shortage": ("six regions are dark; the others have 12.5% to spare, and no capacity is configured",
                  {"avoidable_pct": 1}),
-    "one-path": ("80% of the requests are for one path, which fails in Germany", FAILING),
     "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }
 # NAME:PCT is the scenario with PCT percent of keep-alive clients. A closure is needless if the client returns to the

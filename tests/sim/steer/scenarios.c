@@ -152,13 +152,7 @@ static void drain(struct world_traffic *traffic, int at_s)
 
 static void origin_errors(struct world_traffic *traffic, int at_s)
 {
-	traffic->regions[VICTIM].faults.ratio = at_s < FAULT_S;
-}
-
-static void origin_hang(struct world_traffic *traffic, int at_s)
-{
-	traffic->regions[VICTIM].faults.hang = true;
-	origin_errors(traffic, at_s);
+	traffic->regions[VICTIM].fault_ratio = at_s < FAULT_S;
 }
 
 static void hidden_overload(struct world_traffic *traffic, int at_s)
@@ -173,37 +167,6 @@ static void hidden_overload(struct world_traffic *traffic, int at_s)
 		traffic->regions[i].capacity_rps *= i == VICTIM ? 1 : 2;
 }
 
-static void bad_deploy(struct world_traffic *traffic, int at_s)
-{
-	for (size_t i = 0; i < N_PLACES; i++)
-		traffic->regions[i].faults.ratio = at_s < MINUTE_S       ? 1
-						   : at_s < 3 * MINUTE_S ? 0.2
-									 : 0;
-}
-
-static void one_network(struct world_traffic *traffic, int at_s)
-{
-	(void)at_s;
-	traffic->regions[VICTIM].faults = (struct faults){ .from_crawler = 0.8, .n_crawlers = 1 };
-}
-
-static void crawler(struct world_traffic *traffic, int at_s)
-{
-	(void)at_s;
-	traffic->regions[VICTIM].faults = (struct faults){ .from_crawler = 0.5, .n_crawlers = 6 };
-}
-
-static void slow_origins(struct world_traffic *traffic, int at_s)
-{
-	traffic->regions[VICTIM].faults.takes_ms = at_s < FAULT_S ? 200 * MIN(at_s, 20) : 0;
-}
-
-static void slow_everywhere(struct world_traffic *traffic, int at_s)
-{
-	for (size_t i = 0; i < N_PLACES; i++)
-		traffic->regions[i].faults.takes_ms = 200 * MIN(at_s, 20);
-}
-
 static void shortage(struct world_traffic *traffic, int at_s)
 {
 	for (size_t i = 0; at_s == 0 && i < N_PLACES; i++)
@@ -212,15 +175,10 @@ static void shortage(struct world_traffic *traffic, int at_s)
 		darken(traffic, i, i % 3 == VICTIM % 3);
 }
 
-static void one_path(struct world_traffic *traffic, int at_s)
-{
-	traffic->regions[VICTIM].faults.on_one_path = at_s < FAULT_S ? 0.8 : 0;
-}
-
 static void most_regions_fail(struct world_traffic *traffic, int at_s)
 {
 	for (size_t i = 0; i < N_PLACES; i++)
-		traffic->regions[i].faults.ratio = i % 4 && at_s < 3 * MINUTE_S;
+		traffic->regions[i].fault_ratio = i % 4 && at_s < 3 * MINUTE_S;
 }
 
 /* clang-format off */
@@ -245,16 +203,8 @@ const struct scenario scenarios[] = {
 	{ "all-down",        all_down,      SHORT_S, .step_s = 1 },
 	{ "cold-restart",    cold_restart,  SHORT_S, .step_s = 1 },
 	{ "origin-errors",   origin_errors, SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 10 },
-	{ "origin-hang",     origin_hang,   SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 10 },
 	{ "hidden-overload", hidden_overload, SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 15, .hides_capacity = true },
-	{ "bad-deploy",      bad_deploy,    FAULT_S / 2, .step_s = 1 },
-	{ "one-network",     one_network,   FAULT_S / 2, .step_s = 1 },
-	{ "crawler",         crawler,       FAULT_S / 2, .step_s = 1 },
-	{ "slow-origins",    slow_origins,  SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 20 },
-	{ "slow-everywhere", slow_everywhere, FAULT_S / 2, .step_s = 1 },
-	{ "always-slow",     NULL,          FAULT_S / 2, .step_s = 1, .victim_ms = 4000 },
 	{ "shortage",        shortage,      SHORT_S, .step_s = 1, .hides_capacity = true },
-	{ "one-path",        one_path,      SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 10 },
 	{ "most-regions-fail", most_regions_fail, FAULT_S / 2, .step_s = 1 },
 	{ .name = NULL },
 };

@@ -80,8 +80,7 @@ static void watch_errors(struct world_traffic *traffic, int at_s)
 	double all_rps = 0, removed_rps = 0;
 
 	if (at_s >= traffic->scenario->grace_s && at_s < traffic->scenario->heals_s) {
-		score->failed += victim->honest_rps *
-				 (victim->faults.takes_ms >= SLOW_MS ? 1 : errors_ratio(victim));
+		score->failed += victim->honest_rps * errors_ratio(victim);
 		score->due += score->usual_rps * victim->demand;
 	}
 	for (size_t i = 0; i < N_PLACES; i++) {

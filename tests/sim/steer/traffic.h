@@ -22,9 +22,7 @@ enum {
 	PROVIDER_NETS = 10, /* of clients, in its /20; its resolver has the last /24 */
 	TTL_S = 30,
 	DETECTION_S = 3,
-	STALL_S = 3,
-	MAX_DELAY_S = 4,
-	SLOW_MS = 1000,
+	MAX_SAMPLES = 256,
 	HOUR_S = 3600,
 	MAX_RTT_MS = 1000,
 };
@@ -81,17 +79,9 @@ struct region {
 	struct dns_move move; /* as its edge knows it */
 	mono_t out_since;
 
-	struct faults {       /* shares of its requests that fail, although health checks pass */
-		double ratio; /* at random */
-		double on_one_path, from_crawler;
-		uint32_t n_crawlers; /* networks */
-		uint32_t takes_ms;   /* of the other requests */
-		bool hang;           /* they count when they have stalled */
-	} faults;
-	struct error_second {
-		struct outcome_sample samples[512];
-		size_t n;
-	} seconds[MAX_DELAY_S + 1]; /* when the edge learns their results */
+	double fault_ratio; /* of its requests that fail, although health checks pass */
+	struct outcome_sample samples[MAX_SAMPLES]; /* of this second */
+	size_t n_samples;
 	struct outcome_windows windows;
 	struct error_counts told_errors[2 * TTL_S]; /* as `told_rps`: they travel together */
 };
@@ -150,7 +140,6 @@ struct scenario {
 	double misplaced; /* the share of providers that the database has on another continent */
 	int grace_s; /* from then until it heals, the victim's failures count; 0: they do not */
 	bool has_probes, has_jams, hides_capacity;
-	uint32_t victim_ms; /* what its origins have always taken */
 };
 extern const struct scenario scenarios[]; /* ends with .name NULL */
 enum { VICTIM = 8 };
