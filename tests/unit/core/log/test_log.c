@@ -99,8 +99,8 @@ static void text_line_has_time_level_event_and_fields(void **state)
 			    "warn origin.down pool=app origin=[2001:db8::1]:443 i=-5 "
 			    "u=18446744073709551615 yes=true "
 			    "error=\"No such file or directory\" none=- span=x "
-			    "msg=\"an origin failed its health checks and is marked down: No such "
-			    "file or directory; "
+			    "msg=\"an origin failed its health checks or cannot be connected to, "
+			    "and is marked down: No such file or directory; "
 			    "check the path; check the origin\"\n");
 }
 

@@ -19,7 +19,7 @@ enum { SERVICE = 1001, PAGE = 2, CART = 4, ORDER = 6, N_KINDS = 3 };
 struct kind {
 	int rps;
 	double fails_here, fails_there;
-	bool is_declined;
+	bool is_declined, is_stray;
 	int n_failed, n_there; /* in the last pass() */
 };
 
@@ -82,8 +82,9 @@ static void request(struct edge *e, uint32_t key, struct kind *kind)
 	if (fails && sample.is_safe && order.course != COURSE_BACK_OFF)
 		sample.repeat = send_there(e, kind);
 	kind->n_failed += fails && sample.repeat != REPEAT_SERVED;
-	(void)experiments_add(&e->experiments, &sample, key,
-			      fails ? TROUBLE_UNUSUAL : TROUBLE_NONE);
+	enum trouble trouble = kind->is_stray ? TROUBLE_STRAY : TROUBLE_UNUSUAL;
+
+	(void)experiments_add(&e->experiments, &sample, key, fails ? trouble : TROUBLE_NONE);
 }
 
 /* The requests of each kind are spread evenly over a second. */
@@ -245,11 +246,11 @@ static void orders_end_with_the_traffic_or_the_service(void **state)
 	assert_false(orders_exist(&e->orders));
 }
 
-static void kinds_that_fail_everywhere_leave_room_for_one_that_fails_here(void **state)
+static void a_scanner_leaves_room_for_a_kind_that_fails_here(void **state)
 {
 	(void)state;
 	EDGE e = edge_new();
-	struct kind scanned = { .fails_here = 1, .fails_there = 1 };
+	struct kind scanned = { .fails_here = 1, .fails_there = 1, .is_stray = true };
 
 	for (int second = 0; second < 200; second++) {
 		for (uint32_t i = 0; i < 2 * EXPERIMENT_KINDS; i++) {
@@ -275,7 +276,7 @@ int main(void)
 		cmocka_unit_test(forwarding_ends_when_the_other_region_fails_too),
 		cmocka_unit_test(background_errors_forward_no_write),
 		cmocka_unit_test(orders_end_with_the_traffic_or_the_service),
-		cmocka_unit_test(kinds_that_fail_everywhere_leave_room_for_one_that_fails_here),
+		cmocka_unit_test(a_scanner_leaves_room_for_a_kind_that_fails_here),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

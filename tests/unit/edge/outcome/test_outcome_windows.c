@@ -52,9 +52,8 @@ static void failures_are_reported_for_one_window(void **state)
 
 	ADD(&windows, 1, .result = OUTCOME_ERROR);
 	for (int second = 0; second <= ERROR_WINDOW_S; second++) {
-		assert_int_equal(outcome_windows_count(&windows, "web", &counts),
-				 second < ERROR_WINDOW_S);
-		assert_int_equal(counts.all.failures, 1);
+		assert_true(outcome_windows_count(&windows, "web", &counts));
+		assert_int_equal(counts.all.failures, second < ERROR_WINDOW_S);
 		assert_false(outcome_windows_count(&windows, "api", &counts));
 		outcome_windows_advance(&windows);
 	}
