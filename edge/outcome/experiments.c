@@ -512,7 +512,8 @@ static bool may_try_here(const struct experiments *all, const struct experiment 
 {
 	/* The service's safe trials stand for its writes. */
 	if (RULE(safe_trials) && !one->has_safe && !is_service(all, one) &&
-	    all->service.course == COURSE_AWAY && all->service.has_safe)
+	    all->service.course == COURSE_AWAY && all->service.has_safe &&
+	    all->second < all->service.failed_at + EVIDENCE_S)
 		return false;
 	return trial_is_due(all, one);
 }

@@ -8,6 +8,7 @@
 
 #include <math.h>
 
+#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/clock.h"
 #include "core/base/obj.h"
@@ -219,8 +220,9 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 	const struct usual_kind *mature = usual_mature_level(levels);
 	bool is_odd = usual_is_odd(mature, sample);
 	/* A service may not have shown its long polls in its first minute. */
-	float tolerated =
-		1 / (float)(usual->any.n_answers < YOUNG_ANSWERS ? SLOW_FACTOR : USUAL_RECENT);
+	float tolerated = 1 / (float)(RULE(young_service) && usual->any.n_answers < YOUNG_ANSWERS
+					      ? SLOW_FACTOR
+					      : USUAL_RECENT);
 	bool is_judged = usual_had_stalled(usual, sample);
 	bool is_unusual = !is_judged && usual_finds_unusual(levels, sample, second);
 
@@ -232,7 +234,7 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 			      usual_is_learning(kind, sample, second)))
 			continue;
 		/* If the service has long waits, a kind needs more answers to show its own. */
-		if (kind->settled_at && kind->n_answers < USUAL_RECENT &&
+		if (RULE(learn_long_waits) && kind->settled_at && kind->n_answers < USUAL_RECENT &&
 		    usual_is_learning(kind, sample, second) &&
 		    2 * usual->any.mean_ms > (float)sample->min_slow_ms)
 			kind->settled_at = second + USUAL_FIRST;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_limit: failures do not distinguish an overload from a fault, so a cut leaves the load that
- * was being served. If the error rate does not fall with the load, the second cut takes all
- * clients. If the failures follow the clients, the cut is undone.
+ * error_limit: if the failures may be an overload, a cut leaves the load that was being served. If
+ * they are not, or the error rate does not fall with the load, it takes all clients. If the
+ * failures follow the clients, the cut is undone.
  */
 #include "gtm/health/error_limit.h"
 
@@ -15,9 +15,12 @@
 #define MOST (MOST_PCT / 100.0)
 
 /* A fault shows with the first clients. An overload shows only near the load that it had before. */
-static const uint16_t steps_after_fault[] = { 20, 100, 400, ALL_PERMILLE };
-static const uint16_t steps_after_overload[] = { 100, 200, 300, 400, 500,
-						 600, 700, 800, 900, ALL_PERMILLE };
+#define STEP(n) ((n)*OVERLOAD_STEP_PERMILLE)
+static const uint16_t steps_after_fault[] = { RETURN_FIRST_PERMILLE, RETURN_SECOND_PERMILLE,
+					      RETURN_THIRD_PERMILLE, ALL_PERMILLE };
+static const uint16_t steps_after_overload[] = { STEP(1), STEP(2), STEP(3), STEP(4), STEP(5),
+						 STEP(6), STEP(7), STEP(8), STEP(9), STEP(10) };
+_Static_assert(STEP(10) == ALL_PERMILLE, "the last step returns all clients");
 
 struct error_evidence error_limit_evidence(const struct evidence *evidence,
 					   const struct verdict *verdict)
@@ -58,15 +61,11 @@ static bool is_first_cut(const struct error_limit *limit)
 static struct failback_pace limit_pace(const struct error_limit *limit,
 				       const struct errors_conf *conf, uint32_t ttl_s)
 {
-	if (limit->cause == CAUSE_OVERLOAD)
-		return (struct failback_pace){ limit->wait_ms,
-					       MAX(conf->step_ms,
-						   error_limit_settle_ms(ttl_s) /
-							   (is_first_cut(limit) ? 3 : 1)),
-					       steps_after_overload };
+	if (limit->cause == CAUSE_FAULT)
+		return (struct failback_pace){ limit->wait_ms, conf->step_ms, steps_after_fault };
 	return (struct failback_pace){ limit->wait_ms,
-				       (limit->phase == LIMIT_UNPROVEN ? 2 : 1) * conf->step_ms,
-				       limit->cause == CAUSE_FAULT ? steps_after_fault : NULL };
+				       MAX(conf->step_ms, error_limit_settle_ms(ttl_s)),
+				       steps_after_overload };
 }
 
 /* ---- cuts ---- */
@@ -80,13 +79,11 @@ static double window_ratio(const struct evidence *evidence)
 }
 
 /* The share that would end the failures if they were an overload. 0: most requests fail, or they go
- * on below a load that was served. A very low load cannot be measured, and counts as that. */
+ * on below a load that was served. */
 static unsigned share_to_keep(const struct error_limit *limit, double load_rps, double ratio)
 {
 	double share = failback_share(&limit->failback);
-	bool is_served =
-		(100 + SURGE_PCT) * load_rps < 100 * limit->served_rps ||
-		(error_limit_is_set(limit) && limit->usual_rps * ERROR_WINDOW_S < CERTAIN_FAILURES);
+	bool is_served = (100 + SURGE_PCT) * load_rps < 100 * limit->served_rps;
 
 	if (fmax(ratio, failure_share(limit->returned)) > MOST || limit->phase == LIMIT_UNPROVEN ||
 	    (is_served && failure_share(limit->returned) > MOST * limit->ratio))
@@ -133,18 +130,18 @@ static void cut_share(struct error_limit *limit, const struct error_limit_input 
 	unsigned share = share_to_keep(limit, load_rps, ratio);
 
 	bool is_fault = !error_limit_is_set(limit) && !may_be_overload(evidence);
-	/* If only this region gets those kinds, half of its clients suffice to show that. */
-	bool halves = RULE(halve_first) && is_fault && evidence->broken_kinds &&
-		      !input->verdict.is_proven && 100 * ratio < BROKEN_PCT;
+	/* If such requests fail in any region, a part of the clients suffices to show that. */
+	bool is_partial =
+		RULE(part_moves_first) && is_fault && !input->verdict.is_proven && ratio <= MOST;
 
-	if (is_fault || limit->phase == LIMIT_HALVED)
-		share = halves ? ALL_PERMILLE / 2 : 0;
+	if (is_fault || limit->phase == LIMIT_FIRST_PART)
+		share = is_partial ? ALL_PERMILLE - FIRST_PART_PERMILLE : 0;
 	limit->served_rps = load_rps * (1 - ratio);
 	limit->wait_ms = wait_after_return(limit, input);
 	limit->returned = (struct attempts){ 0 };
 	limit->returned_failures = 0;
-	limit->cause = share && !halves ? CAUSE_OVERLOAD : CAUSE_FAULT;
-	limit->phase = halves ? LIMIT_HALVED : LIMIT_LEAVING;
+	limit->cause = share && !is_partial ? CAUSE_OVERLOAD : CAUSE_FAULT;
+	limit->phase = is_partial ? LIMIT_FIRST_PART : LIMIT_LEAVING;
 	limit->since = input->now;
 	failback_fail(&limit->failback, share, 0, input->now);
 }
@@ -160,10 +157,11 @@ static void limit_end(struct error_limit *limit)
 static void end_futile_move(struct error_limit *limit, const struct error_limit_input *input)
 {
 	struct futile_move *futile = &limit->futile;
-	const int64_t first_ms = (int64_t)WATCH_S * MS_PER_S;
 	bool is_repeat = mono_diff_ms(input->now, futile->retry_at) < 2 * futile->wait_ms;
 
-	futile->wait_ms = is_repeat ? MIN(4 * futile->wait_ms, 60 * first_ms) : first_ms;
+	futile->wait_ms = is_repeat ? MIN(FUTILE_WAIT_FACTOR * futile->wait_ms,
+					  (int64_t)MAX_FUTILE_WAIT_S * MS_PER_S)
+				    : (int64_t)WATCH_S * MS_PER_S;
 	futile->retry_at = mono_add_ms(input->now, futile->wait_ms);
 	futile->ratio = fmax(window_ratio(input->evidence), failure_share(input->evidence->all));
 	limit_end(limit);
@@ -177,7 +175,7 @@ static bool waits_after_futile_move(const struct error_limit *limit,
 
 	return mono_before(input->now, limit->futile.retry_at) &&
 	       ((input->verdict.comparison != COMPARISON_BETTER && ratio <= MOST) ||
-		ratio <= fmin(2 * before, (1 + before) / 2));
+		ratio <= fmin(BETTER_FACTOR * before, 1 - (1 - before) / BETTER_FACTOR));
 }
 
 /* Returns true if the peers now have most of the failures that the move has saved here. */
@@ -185,7 +183,7 @@ static bool failures_have_followed(struct error_limit *limit, const struct error
 {
 	const struct evidence *evidence = input->evidence;
 	double elapsed_s = (double)input->elapsed_ms / MS_PER_S,
-	       kept = exp(-elapsed_s / EVIDENCE_S);
+	       kept = limit->phase == LIMIT_FIRST_PART ? 1 : exp(-elapsed_s / EVIDENCE_S);
 
 	limit->saved = limit->saved * kept + (limit->failed_rps - evidence->failed_rps) * elapsed_s;
 	limit->followed = limit->followed * kept +
@@ -224,69 +222,70 @@ static void judge_calm_target(struct error_limit *limit, const struct error_limi
 
 /* ---- the return ---- */
 
-/* A target that failed most requests fails again at its first failure. */
-static bool target_relapses(const struct error_limit *limit, const struct error_limit_input *input)
+static bool target_relapses(const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
-	double needed = limit->phase == LIMIT_UNPROVEN ? fmin(0.5 / limit->ratio, CONFIRM_FAILURES)
-						       : REPEAT_FAILURES;
 
-	return evidence->score >= needed && evidence_still_fails(evidence, input->conf) &&
+	return evidence->score >= REPEAT_FAILURES && evidence_still_fails(evidence, input->conf) &&
 	       input->verdict.comparison != COMPARISON_NO_BETTER &&
 	       input->verdict.comparison != COMPARISON_ONE_NETWORK;
 }
 
-/* Returns true if so many requests have succeeded that the same failure would have shown. */
-static bool count_returned(struct error_limit *limit, const struct error_limit_input *input)
+static void count_returned(struct error_limit *limit, const struct error_limit_input *input)
 {
-	const struct evidence *evidence = input->evidence;
-	double elapsed_s = (double)input->elapsed_ms / MS_PER_S;
-
-	attempts_add(&limit->returned, evidence_counted(evidence), input->elapsed_ms);
-	limit->returned_failures += evidence->failed_rps * elapsed_s;
-	return limit->returned.requests * limit->ratio >= CERTAIN_FAILURES;
+	attempts_add(&limit->returned, evidence_counted(input->evidence), input->elapsed_ms);
+	limit->returned_failures +=
+		input->evidence->failed_rps * (double)input->elapsed_ms / MS_PER_S;
 }
 
-/* Returns false while it fails. A failure that ends under load was no overload. */
+/* Returns false while it fails. */
 static bool watch_clients_leave(struct error_limit *limit, const struct error_limit_input *input)
 {
-	if (evidence_still_fails(input->evidence, input->conf)) {
-		limit->returned = (struct attempts){ 0 };
-		limit->cause = failback_share(&limit->failback) ? CAUSE_OVERLOAD : CAUSE_FAULT;
-		failback_fail(&limit->failback, failback_share(&limit->failback), 0, input->now);
-		return false;
-	}
-	bool is_proven = count_returned(limit, input);
-
-	if (is_first_cut(limit) &&
-	    (limit->cause == CAUSE_FAULT ? is_proven
-					 : input->evidence->window.load_rps >
-						   limit->usual_rps * (1 - limit->ratio / 2)))
-		limit->cause = CAUSE_ENDED;
-	return true;
+	if (!evidence_still_fails(input->evidence, input->conf))
+		return true;
+	failback_fail(&limit->failback, failback_share(&limit->failback), 0, input->now);
+	return false;
 }
 
 /* Returns false while it fails. */
 static bool watch_clients_return(struct error_limit *limit, const struct error_limit_input *input)
 {
-	if (count_returned(limit, input) && has_stepped(limit) && input->evidence->score <= 0 &&
-	    limit->phase == LIMIT_UNPROVEN)
+	count_returned(limit, input);
+	/* So many requests have succeeded that the same failure would have shown. */
+	if (limit->returned.requests * limit->ratio >= CERTAIN_FAILURES && has_stepped(limit) &&
+	    input->evidence->score <= 0)
 		limit->phase = LIMIT_WATCHING;
-	if (limit->cause == CAUSE_OVERLOAD && input->evidence->score <= 0 &&
-	    input->evidence->window.load_rps * MOST > limit->served_rps)
-		limit->cause = CAUSE_ENDED;
-	if (!target_relapses(limit, input))
+	if (!target_relapses(input))
 		return true;
 	if (input->may_cut && !waits_after_futile_move(limit, input))
 		cut_share(limit, input);
 	return false;
 }
 
-static void judge_halved_target(struct error_limit *limit, const struct error_limit_input *input)
+/* The failures that the first part of the clients would have brought to the peers by now. */
+static double failures_due(const struct error_limit *limit, const struct error_limit_input *input)
 {
+	double s = fmax((double)phase_ms(limit, input) / MS_PER_S - ERROR_WINDOW_S, 0);
+	double leaving_s = fmin(s, input->ttl_s);
+	double away_s = s - leaving_s + leaving_s * leaving_s / (2 * fmax(input->ttl_s, 1));
+
+	return limit->failed_rps * away_s * FIRST_PART_PERMILLE / ALL_PERMILLE;
+}
+
+static void judge_first_part(struct error_limit *limit, const struct error_limit_input *input)
+{
+	double due = failures_due(limit, input);
+	bool may_follow = limit->followed > due / CLEARLY_BETTER;
+	bool has_left = phase_ms(limit, input) >=
+			MAX((int64_t)FIRST_PART_MS, (int64_t)input->ttl_s * MS_PER_S);
+
 	if (input->evidence->score <= 0)
 		limit->phase = LIMIT_LEAVING;
-	else if (phase_ms(limit, input) >= HALVED_MS && input->may_cut)
+	else if (limit->followed >= fmax(CONFIRM_FAILURES, due / BETTER_FACTOR))
+		end_futile_move(limit, input);
+	else if (may_follow && phase_ms(limit, input) < WATCH_S * MS_PER_S)
+		return;
+	else if ((due >= CERTAIN_FAILURES || has_left) && input->may_cut)
 		cut_share(limit, input);
 }
 
@@ -310,15 +309,18 @@ static void judge_limited_target(struct error_limit *limit, const struct error_l
 		evidence_restart(input->evidence);
 	struct failback_pace pace = limit_pace(limit, input->conf, input->ttl_s);
 
-	if (input->is_needed && is_first_cut(limit)) {
+	/* A rare failure takes time to show, and would then strike all clients. */
+	if (RULE(last_step_awaits_proof) && limit->phase == LIMIT_UNPROVEN &&
+	    failback_share(failback) == RETURN_THIRD_PERMILLE)
+		pace.step_ms = MAX(pace.step_ms, (int64_t)EVIDENCE_S * MS_PER_S);
+	if (RULE(needed_return_is_fast) && input->is_needed && is_first_cut(limit)) {
 		pace.wait_ms = MIN(pace.wait_ms, (int64_t)ERROR_WINDOW_S * MS_PER_S);
 		pace.step_ms = MIN(pace.step_ms, (int64_t)ERROR_WINDOW_S * MS_PER_S);
 	}
 	if (passes)
 		failback_pass(failback, &pace, input->now);
 	if (failback->state == FAILBACK_IN &&
-	    mono_diff_ms(input->now, failback->since) >=
-		    (limit->phase == LIMIT_UNPROVEN ? 2 : 1) * error_limit_settle_ms(input->ttl_s))
+	    mono_diff_ms(input->now, failback->since) >= error_limit_settle_ms(input->ttl_s))
 		limit_end(limit);
 }
 
@@ -332,8 +334,8 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 	else if (limit->failback.shed_permille &&
 		 (failures_have_followed(limit, input) || input->verdict.fails_there_too))
 		end_futile_move(limit, input);
-	else if (limit->phase == LIMIT_HALVED)
-		judge_halved_target(limit, input);
+	else if (limit->phase == LIMIT_FIRST_PART)
+		judge_first_part(limit, input);
 	else
 		judge_limited_target(limit, input);
 }
@@ -346,13 +348,13 @@ bool error_limit_merge(struct error_limit *limit, const struct errors_conf *conf
 {
 	struct failback *failback = &limit->failback;
 
-	if (failback->state == FAILBACK_WAITING && !failback_share(failback) &&
-	    shed_permille == ALL_PERMILLE - (unsigned)steps_after_fault[0] &&
+	if (RULE(gtms_return_together) && failback->state == FAILBACK_WAITING &&
+	    !failback_share(failback) && shed_permille == ALL_PERMILLE - RETURN_FIRST_PERMILLE &&
 	    mono_diff_ms(now, limit->since) >= conf->hold_ms)
 		limit->wait_ms = 0;
 	if (!is_new || shed_permille <= failback->shed_permille || shed_permille > ALL_PERMILLE)
 		return false;
-	bool is_overloaded = shed_permille < ALL_PERMILLE - (unsigned)steps_after_fault[1];
+	bool is_overloaded = shed_permille < ALL_PERMILLE - RETURN_SECOND_PERMILLE;
 
 	*limit = (struct error_limit){
 		.phase = is_overloaded ? LIMIT_WATCHING : LIMIT_UNPROVEN,
@@ -380,6 +382,7 @@ struct error_timing error_limit_timing(const struct errors_conf *conf)
 	return (struct error_timing){
 		.detection_ms = 5 * MS_PER_S + CONFIRM_FAILURES_MS,
 		.longest_wait_ms = MAX(conf->hold_ms, (int64_t)MAX_RETURN_WAIT_S * MS_PER_S),
-		.steps_ms = (int64_t)(ARRAY_LEN(steps_after_fault) - 1) * 2 * conf->step_ms,
+		.steps_ms = (int64_t)(ARRAY_LEN(steps_after_fault) - 2) * conf->step_ms +
+			    MAX(conf->step_ms, (int64_t)EVIDENCE_S * MS_PER_S),
 	};
 }

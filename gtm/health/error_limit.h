@@ -5,13 +5,9 @@
  */
 #pragma once
 
+#include "cluster/model/thresholds.h"
 #include "gtm/health/failback.h"
 #include "gtm/health/verdict.h"
-
-/* The TTL of answers with a target whose return is unproven, which limits what a relapse costs. */
-enum { ERROR_TRIAL_TTL_S = 1 };
-
-enum { SHARE_UNIT = 50 }; /* thousandths; GTMs with slightly different numbers then agree */
 
 /* The evidence and the comparison behind a decision, for the operator. */
 struct error_evidence {
@@ -28,10 +24,10 @@ struct error_evidence error_limit_evidence(const struct evidence *evidence,
 
 enum limit_phase {
 	LIMIT_NONE,
-	LIMIT_HALVED,   /* a few kinds fail, which may do so in any region */
-	LIMIT_LEAVING,  /* resolvers still follow the last cut */
-	LIMIT_UNPROVEN, /* it lost all clients, and too few requests have succeeded since */
-	LIMIT_WATCHING, /* until it has all its clients again */
+	LIMIT_FIRST_PART, /* some clients have moved, and their failures may follow */
+	LIMIT_LEAVING,    /* resolvers still follow the last cut */
+	LIMIT_UNPROVEN,   /* it lost all clients, and too few requests have succeeded since */
+	LIMIT_WATCHING,   /* until it has all its clients again */
 };
 
 /* One target. Zero-initialized. */
@@ -42,14 +38,13 @@ struct error_limit {
 	enum {
 		CAUSE_FAULT,
 		CAUSE_OVERLOAD, /* assumed while a cut leaves it clients */
-		CAUSE_ENDED,    /* it serves a load at which the failure would have shown */
 	} cause;
 	struct error_evidence evidence;
 	double ratio, usual_rps; /* of failures at the first cut; with all its clients */
 	double served_rps;       /* at the last cut */
 	mono_t first_cut_at;
 	int64_t wait_ms;
-	struct attempts returned; /* sampled since clients left; until then, since a failure */
+	struct attempts returned; /* sampled since clients left */
 	double returned_failures; /* all of them, sampled or not */
 	/* Failures a second before the first cut, and by how many they have changed since. */
 	double failed_rps, peers_failed_rps, saved, followed;

@@ -13,7 +13,6 @@
 #include "core/base/obj.h"
 
 #define SURGE (1 + SURGE_PCT / 100.0)
-enum { ADOPT_MS = 10 * MS_PER_S }; /* for the other GTMs' records to arrive */
 
 /* The edges of one region that report failures. In a large region, one has the total. */
 struct region_reports {
@@ -271,9 +270,13 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 	struct evidence *its = &service->sites[region]->evidence;
 	struct spill_site *spill = service->spill.sites[region];
 	const double load_rps = its->window.load_rps;
-	double served_rps = fmax(load_rps - its->failed_rps, 1);
+	const struct error_counts *counts = &its->window.counts;
+	double forwarded_rps =
+		load_rps * (counts->n_forwarded - counts->n_proven) / fmax(counts->all.requests, 1);
+	double served_rps = fmax(load_rps - its->failed_rps - forwarded_rps, 1);
 	double elapsed_s = (double)step->elapsed_ms / MS_PER_S;
-	bool is_needed = (its->full_rps > 0 || spill->expected_rps > SURGE * spill->demand_rps) &&
+	bool is_needed = RULE(learn_capacity) &&
+			 (its->full_rps > 0 || spill->expected_rps > SURGE * spill->demand_rps) &&
 			 !service->conf->is_active_passive && peers_shed_clients(service, region);
 
 	its->hosts_ms = MAX(its->hosts_ms - step->elapsed_ms, (int64_t)0);
@@ -292,6 +295,7 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
 	else if (its->score <= 0) /* the estimate may be too low */
 		its->full_rps *= pow(SURGE, elapsed_s / MAX_RETURN_WAIT_S);
+
 	service->is_overloaded |= its->is_swamped && its->full_rps > 0;
 	spill->keeps_own = its->full_rps > 0 && SURGE * its->full_rps < spill->usage.capacity_rps;
 }
@@ -428,7 +432,6 @@ static void keep_lossy_region(const struct planner *planner, struct planner_serv
 
 static void apply_error_limits(struct planner *planner, struct planner_service *service)
 {
-	enum { LEAST_KEPT_PERMILLE = 10 };
 	double factor = fit_to_cap(planner, service);
 	region_set last = last_fenced_regions(planner, service);
 

@@ -33,10 +33,8 @@ struct error_ratio evidence_counted(const struct evidence *evidence)
 	return counted_of(&evidence->window.counts);
 }
 
-static double failed_rps(const struct evidence_window *window)
+static double failed_rps(const struct evidence_window *window, struct error_ratio count)
 {
-	const struct error_ratio count = counted_of(&window->counts);
-
 	return window->load_rps * count.failures / fmax(count.requests, 1);
 }
 
@@ -64,6 +62,7 @@ static void evidence_decay(struct evidence *evidence, const struct evidence_step
 	for (enum peers peers = 0; peers < N_PEERS; peers++)
 		attempts_scale(&evidence->there[peers], kept);
 	evidence->peers_failed_rps = 0;
+	evidence->peers_peak_rps *= kept;
 	evidence->period_ms += step->elapsed_ms;
 	if (evidence->period_ms >= EVIDENCE_S * MS_PER_S) {
 		evidence->peers_kinds[1] = evidence->peers_kinds[0];
@@ -110,7 +109,8 @@ void evidence_add_peer(struct evidence *evidence, const struct evidence_window *
 	if (RULE(overload_is_another_fault) && !evidence_is_strained(evidence) &&
 	    peer->counts.n_slow + peer->counts.n_busy > peer->counts.all.failures / 2)
 		return;
-	evidence->peers_failed_rps += failed_rps(peer);
+	/* Moved clients that fail at once look like scanners there. */
+	evidence->peers_failed_rps += failed_rps(peer, peer->counts.all);
 	evidence->peers_peak_rps = fmax(evidence->peers_peak_rps, evidence->peers_failed_rps);
 	/* Where nearly everything fails, the kinds are not to blame. */
 	if (100.0 * count.failures <= MOST_PCT * (double)count.requests)
@@ -184,7 +184,7 @@ void evidence_add(struct evidence *evidence, const struct evidence_window *windo
 	double weight = (double)step->elapsed_ms / (double)MAX(evidence->usual_ms, 1L);
 
 	evidence->window = *window;
-	evidence->failed_rps = failed_rps(window);
+	evidence->failed_rps = failed_rps(window, counted_of(&window->counts));
 	if (!is_limited && evidence->score <= 0 && evidence->full_rps <= 0)
 		evidence->usual_rps += (window->load_rps - evidence->usual_rps) * weight;
 	evidence_score(evidence, step);

@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-enum { MOST_PCT = 9999 };
+enum { MAX_SHOWN_PCT = 9999 };
 static const char requests_fail[] = "its error rate is too high";
 static const char taken_out[] = "taken out by an operator override or drain";
 static const char forced_up[] = "forced up by an operator override";
@@ -72,7 +72,7 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 static uint32_t utilization_pct(double load_rps, double capacity_rps)
 {
 	return capacity_rps > 0 && load_rps > 0
-		       ? (uint32_t)fmin(round(100 * load_rps / capacity_rps), MOST_PCT)
+		       ? (uint32_t)fmin(round(100 * load_rps / capacity_rps), MAX_SHOWN_PCT)
 		       : 0;
 }
 

@@ -45,8 +45,8 @@ static const struct conf_section spillover_section = {
 
 static const struct conf_key errors_keys[] = {
 	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .suffix = "%", .has_range = true, .min = 1, .max = 99, .initial = "5",
-	  .help = "Clients are moved away when more than this percentage of a region's requests fail, and the same requests do better in other regions." },
-	PERCENT      (struct errors_conf, max_capacity, 0, "50", "The largest percentage of a service's capacity that steering by error rate may remove. 0 turns steering by error rate off."),
+	  .help = "DNS moves clients away when more than this percentage of a region's requests fail although edges repeat and forward them, and the other regions do better." },
+	PERCENT      (struct errors_conf, max_capacity, 0, "50", "The largest percentage of a service's capacity that steering by error rate may remove. With 0, edges only repeat failed reads."),
 	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "10s", "The shortest wait after moving clients away before the GTM starts to send them back. If the errors then recur, it waits longer, up to 5 minutes."),
 	CONF_DURATION(struct errors_conf, "step", step_ms, S, HOUR, "5s", "The shortest wait between two steps in which clients return to a region. After an overload, a long TTL lengthens the steps."),
 	CONF_END
