@@ -15,6 +15,7 @@ from hyperframe.frame import DataFrame, RstStreamFrame
 
 from error_site import AP, EU, US, hang, host_of
 from h2_origin import H2Origin
+from h2_wire import H2
 from origin import plain
 from repeat_site import EDGE, ERROR, Service, new_site, only, pools, regions, reply, reset, route, served, steered_name
 from wait import until
@@ -30,7 +31,7 @@ SERVICES = {name: {} for name in [
     *(f"all-{fault}" for fault in FAULTS), "one-route", "head", "h2-500", "h2-reset", "h2-page", "not-implemented",
     "writes-500", "writes-reset", *(f"{other}-{page}" for other in OTHER_REGIONS for page in PAGES), "declined", "edge-hangs",
     "everywhere-100", "everywhere-30", "fenced", "fenced-in", "regional", "refused-403", "refused-429", "sticky", "leaves",
-    "reload", "upgrade"]} | {
+    "abandoned", "reload", "upgrade"]} | {
     **{f"{cache}-{fault}": route(f"{cache}-{fault}", cache={"store": "main"} | CACHES[cache]) for cache, fault in CACHE_FAULTS},
     **{f"collapsed-{fault}": route(f"collapsed-{fault}", cache={"store": "main"}) for fault in ("500", "reset")},
     **{f"film-{fault}": route(f"film-{fault}", cache={"store": "main", "slice": "64KiB"}) for fault in ("500", "reset")},
@@ -282,6 +283,15 @@ def test_a_client_that_leaves_ends_both_attempts(site):
     conn.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     conn.close()
     assert closed.acquire(timeout=30) and closed.acquire(timeout=30)
+
+
+def test_an_http2_client_may_give_up_waiting(site):
+    service = Service(site, "abandoned")
+    service.answer(hang)
+    with H2(site.http(EDGE)) as h2:
+        h2.ask_raw((":method", "GET"), (":scheme", "http"), (":authority", host_of(service.name)), (":path", "/"))
+        until(lambda: site.metric(EDGE, "meridian_edge_requests_overdue"), "the request is overdue")
+    until(lambda: [line[2] for line in service.log()] == ["client-gone"], "the request ends")
 
 
 def test_the_client_gets_its_error_page_if_the_other_edge_hangs(site):
