@@ -5,6 +5,7 @@
  */
 #include "edge/outcome/outcome_recorder.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "cluster/model/rules.h"
@@ -60,12 +61,21 @@ void outcome_recorder_fini(struct outcome_recorder *recorder)
 		loop_timer_stop(&recorder->flush);
 }
 
+/* Slow repeats all start before the first has failed, and traffic may fall. Neither may end
+ * repeats for long. */
+static void repay_debts(struct outcome_rate *rate)
+{
+	float earned = (float)rate->n * REPEAT_BUDGET_PCT / 100;
+
+	for (size_t i = 0; i < ARRAY_LEN(rate->debts); i++)
+		rate->debts[i] = fminf(fmaxf(rate->debts[i] - earned, 0),
+				       REPEAT_FAILURES + MAX_REPEAT_DEBT_S * earned);
+}
+
 void outcome_rate_add(struct outcome_rate *rate, uint32_t second)
 {
 	if (second != rate->second) {
-		for (size_t i = 0; i < ARRAY_LEN(rate->debts); i++)
-			rate->debts[i] = MAX(
-				rate->debts[i] - (float)rate->n * REPEAT_BUDGET_PCT / 100, 0.0F);
+		repay_debts(rate);
 		rate->n_before = second == rate->second + 1 ? rate->n : 0;
 		rate->n = 0;
 		rate->second = second;
