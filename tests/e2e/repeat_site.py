@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import http.client
 import itertools
+import threading
 import time
 
 from error_site import AP, EU, US, Site, host_of
@@ -103,10 +104,10 @@ class Service:
     def send_many(self, paths, rps: float = 50, **options) -> list[Reply]:
         """At a steady rate, whether or not earlier ones have ended."""
         with concurrent.futures.ThreadPoolExecutor(100) as pool:
-            futures = []
+            futures, pace = [], threading.Event()
             for path in paths:
                 futures.append(pool.submit(self.send, path, **options))
-                time.sleep(1 / rps)
+                pace.wait(1 / rps)
         return [future.result() for future in futures]
 
     def warm_up(self, *paths: str, **options) -> None:
