@@ -163,7 +163,8 @@ def test_stream_that_fails_leaves_its_connection_to_the_others(site, way, path):
     body = "x" * 50000
     assert site.get(path, *way, "-X", "PUT", "-d", body).body == "fine"
     assert site.many[1].bodies[-1] == body.encode()
-    assert len(site.many[0].conns) == 1
+    methods = [{stream.heads[0][":method"] for stream in conn.streams.values()} for conn in site.many[0].conns]
+    assert sum("PUT" in each for each in methods) == 1, "only background checks have other connections"
 
 
 def test_body_that_comes_in_pieces_is_sent_again(site):
