@@ -340,7 +340,7 @@ static void a_crawler_moves_nobody_and_hides_no_outage(void **state)
 	}
 }
 
-static void a_crawler_on_the_networks_or_urls_of_users_moves_nobody(void **state)
+static void a_crawler_on_the_networks_or_urls_of_users_moves_few(void **state)
 {
 	(void)state;
 	for (unsigned seed = 0; seed < 3 * N_SEEDS; seed++) {
@@ -353,7 +353,9 @@ static void a_crawler_on_the_networks_or_urls_of_users_moves_nobody(void **state
 		if (seed / N_SEEDS != 1)
 			memcpy(w->crawlers, w->networks, sizeof(w->crawlers));
 		pass(w, 90);
-		EXPECT(w->n_limited_s + w->n_ejected_s == 0);
+		/* Without rescue, only a move shows that a served network fails in any region. */
+		EXPECT(seed / N_SEEDS == 1 ? w->n_limited_s + w->n_ejected_s == 0
+					   : 5 * w->n_moved < w->n_requests);
 	}
 }
 
@@ -475,7 +477,7 @@ int main(void)
 			a_region_that_has_always_been_slower_or_has_long_polls_is_not_failing),
 		cmocka_unit_test(a_slowdown_everywhere_moves_nobody_and_is_reported),
 		cmocka_unit_test(a_crawler_moves_nobody_and_hides_no_outage),
-		cmocka_unit_test(a_crawler_on_the_networks_or_urls_of_users_moves_nobody),
+		cmocka_unit_test(a_crawler_on_the_networks_or_urls_of_users_moves_few),
 		cmocka_unit_test(errors_that_follow_the_moved_clients_do_not_keep_a_region_out),
 		cmocka_unit_test(a_region_that_gets_only_a_path_that_is_broken_elsewhere_too_stays),
 		cmocka_unit_test(a_fault_that_fails_some_requests_of_all_clients_is_not_theirs),

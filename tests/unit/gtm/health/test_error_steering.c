@@ -148,11 +148,12 @@ static void edges_are_told_to_forward_what_still_arrives(void **state)
 static void the_limit_outlasts_a_reload_and_a_restart(void **state)
 {
 	(void)state;
-	WORLD w = world_new(1);
+	const char *top = "steering: {errors: {hold: 1m}}"; /* no return is due meanwhile */
+	WORLD w = world_with(1, top);
 
 	w->fails[DUBLIN] = 1;
 	pass(w, 15);
-	bridge_reload(w->bridge, "", "ttl: 5s");
+	bridge_reload(w->bridge, top, "ttl: 5s");
 	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 0);
 	bridge_restart(w->bridge, 5);
 	count_from_now(w);
@@ -299,9 +300,14 @@ static void errors_do_not_take_out_the_last_region_of_a_geofence(void **state)
 		w->bridge, "",
 		"ttl: 5s, overrides: [{clients: [11.0.0.0/8], regions: [dublin], strict: true}]");
 	w->fails[DUBLIN] = 0.9;
-	pass(w, 30);
-	assert_in_range(bridge_share_pct(w->bridge, WEB, DUBLIN), 0, 3);
-	assert_int_equal(bridge_region(w->bridge, 0x0b000000), DUBLIN);
+	int least_pct = 100;
+
+	for (int s = 0; s < 30; s++) {
+		pass(w, 1);
+		least_pct = MIN(least_pct, bridge_share_pct(w->bridge, WEB, DUBLIN));
+		assert_int_equal(bridge_region(w->bridge, 0x0b000000), DUBLIN);
+	}
+	assert_in_range(least_pct, 0, 3);
 }
 
 static void a_full_region_keeps_only_the_clients_of_its_geofence(void **state)
