@@ -217,6 +217,12 @@ bool rescue_out_may_repeat_part(const struct exchange *x, enum close_reason reas
 	return may_repeat(x) && !outcome_may_be_fatal(x);
 }
 
+bool rescue_out_awaits_repeat(const struct exchange *x)
+{
+	return x->is_rescued_out && x->rescue && x->rescue->cause == RESCUE_OUT_REPEAT &&
+	       !x->rescue->has_ended_repeat;
+}
+
 static void end_repeat(struct exchange *x, enum outcome_repeat result)
 {
 	struct rescue_out *rescue = x->rescue;
@@ -373,8 +379,12 @@ void rescue_out_describe(const struct exchange *x, struct request_info *info)
 	info->rescue_with = x->rescue->target->region;
 }
 
-void rescue_out_count(const struct exchange *x)
+void rescue_out_count(struct exchange *x)
 {
+	if (rescue_out_awaits_repeat(x)) { /* it has added load, but compares nothing */
+		outcome_on_failed_repeat(x);
+		end_repeat(x, REPEAT_NONE);
+	}
 	if (!x->rescue || !x->rescue->has_sought || x->rescue->repeated_in)
 		return;
 	if (x->rescue->is_answered)

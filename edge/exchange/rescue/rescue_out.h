@@ -31,6 +31,7 @@ bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool unto
 bool rescue_out_repeat(struct exchange *x, unsigned status);
 /* The response has begun, and the request for a further part of it has failed like this. */
 bool rescue_out_may_repeat_part(const struct exchange *x, enum close_reason reason);
+bool rescue_out_awaits_repeat(const struct exchange *x);
 /* Ends a repeat that is of no use. `result` counts unless it has ended already. */
 void rescue_out_give_up(struct exchange *x, enum outcome_repeat result);
 bool rescue_out_does_better(const struct exchange *x); /* its kind, in another region */
@@ -42,4 +43,4 @@ enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close
 
 int rescue_out_on_head(struct exchange *x, const struct http_head *head);
 void rescue_out_describe(const struct exchange *x, struct request_info *info);
-void rescue_out_count(const struct exchange *x);
+void rescue_out_count(struct exchange *x);

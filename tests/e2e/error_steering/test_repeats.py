@@ -9,6 +9,7 @@ import signal
 import socket
 import struct
 import threading
+import time
 
 import pytest
 from hyperframe.frame import DataFrame, RstStreamFrame
@@ -31,7 +32,7 @@ SERVICES = {name: {} for name in [
     *(f"all-{fault}" for fault in FAULTS), "one-route", "head", "h2-500", "h2-reset", "h2-page", "not-implemented",
     "writes-500", "writes-reset", *(f"{other}-{page}" for other in OTHER_REGIONS for page in PAGES), "declined", "edge-hangs",
     "everywhere-100", "everywhere-30", "fenced", "fenced-in", "regional", "refused-403", "refused-429", "sticky", "leaves",
-    "abandoned", "reload", "upgrade"]} | {
+    "abandoned", "reload", "upgrade", "impatient"]} | {
     **{f"{cache}-{fault}": route(f"{cache}-{fault}", cache={"store": "main"} | CACHES[cache]) for cache, fault in CACHE_FAULTS},
     **{f"collapsed-{fault}": route(f"collapsed-{fault}", cache={"store": "main"}) for fault in ("500", "reset")},
     **{f"film-{fault}": route(f"film-{fault}", cache={"store": "main", "slice": "64KiB"}) for fault in ("500", "reset")},
@@ -255,6 +256,14 @@ def test_a_fault_that_is_everywhere_adds_at_most_a_tenth_to_the_load(site, perce
         sent = pool.map(lambda region: service.send_many(paths * 100, rps=40, edge=f"{region}-1"), (EU, US, AP))
         n_requests = sum(map(len, sent))
     assert len(service.arrivals()) - before <= 1.1 * n_requests
+
+
+def test_so_it_does_if_the_clients_leave_during_the_repeats(site):
+    service = Service(site, "impatient")
+    service.warm_up()
+    service.answer(lambda seen, peer: (time.sleep(0.35), ERROR(seen, peer)), EU, US, AP)
+    service.send_many(["/"] * 200, rps=25, timeout_s=0.6)
+    assert len(service.arrivals(US, AP)) <= 50
 
 
 # -- while a repeat is under way -----------------------------------------------------------------------
