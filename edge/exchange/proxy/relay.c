@@ -132,7 +132,10 @@ static bool on_relay_stuck(void *arg, enum close_reason reason, bool untouched,
 		return false;
 	if (primary_out_is_routed(x) || reason == REASON_READ_ONLY)
 		return primary_out_on_stuck(x, reason, untouched, ret_detour);
-	return rescue_out_on_stuck(x, reason, untouched, ret_detour);
+	if (!rescue_out_on_stuck(x, reason, untouched, ret_detour))
+		return false;
+	repeat_watch(x);
+	return true;
 }
 
 static void on_relay_failed(void *arg, enum close_reason reason)
@@ -222,7 +225,9 @@ enum exchange_step step_fetch(struct exchange *x)
 		return exchange_refuse(x, REASON_MEMORY);
 	if (x->config->rescue_targets)
 		x->on_stall = repeat_on_stall;
-	if (x->rescue && !x->is_rescued_out && rescue_out_is_trial(x))
+	if (x->is_rescued_out)
+		repeat_watch(x);
+	else if (x->rescue && rescue_out_is_trial(x))
 		repeat_watch_trial(x);
 	return STEP_WAIT;
 }

@@ -80,7 +80,11 @@ static void on_held_body(void *arg, struct chain *body, bool end)
 
 static void on_held_failed(void *arg, enum close_reason reason)
 {
-	OBJ_CAST(struct repeat, arg, REPEAT_KIND)->held.failure = reason;
+	struct repeat *repeat = OBJ_CAST(struct repeat, arg, REPEAT_KIND);
+
+	repeat->held.failure = reason;
+	if (!repeat->held.head)
+		limit_repeat(repeat);
 }
 
 /* `head` is NULL if the attempt is only late. */
@@ -105,12 +109,23 @@ static bool waits_for_own_origin(const struct exchange *x)
 	return x->fetch && !x->head_sent && !x->is_local && !x->is_rescued_out;
 }
 
+/* The first attempt has ended without a response. */
+static void fail_as_first_attempt(struct exchange *x)
+{
+	fetch_leave(TAKE(x->fetch));
+	rescue_out_give_up(x, REPEAT_FAILED);
+	if (!x->try_stale || !x->try_stale(x))
+		exchange_fail(x, rescue_out_failure_reason(x, REASON_ORIGIN_FIRST_BYTE));
+}
+
 static void on_repeat_timer(void *arg)
 {
 	struct repeat *repeat = OBJ_CAST(struct repeat, arg, REPEAT_KIND);
 
 	if (repeat->held.fetch)
 		go_back_to_held(repeat, REPEAT_FAILED);
+	else if (repeat->x->fetch && !repeat->x->is_local && rescue_out_awaits_repeat(repeat->x))
+		fail_as_first_attempt(repeat->x);
 	else if (waits_for_own_origin(repeat->x) && rescue_out_repeat(repeat->x, 0))
 		begin_repeat(repeat, NULL, false);
 }
@@ -139,6 +154,12 @@ void repeat_watch_trial(struct exchange *x)
 
 	if (slow_ms && repeat_of(x))
 		loop_timer_set(&x->repeat->timer, mono_add_ms(loop_now(x->ctx->loop), slow_ms));
+}
+
+void repeat_watch(struct exchange *x)
+{
+	if (rescue_out_awaits_repeat(x) && repeat_of(x) && !x->repeat->held.fetch)
+		limit_repeat(x->repeat);
 }
 
 void repeat_on_stall(struct exchange *x)

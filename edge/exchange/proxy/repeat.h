@@ -2,8 +2,8 @@
  *
  * repeat: sends a safe request to another region while it holds on to the first attempt, which has
  * answered with an error or is late. The client gets the first attempt's response unless the other
- * region has a better one. An attempt that has ended without a response needs none of this, and
- * goes on through rescue_out.h. All functions need rescue to be configured.
+ * region has a better one. An attempt that has ended without a response goes on through
+ * rescue_out.h, and only its time is limited here. All functions need rescue to be configured.
  */
 #pragma once
 
@@ -11,6 +11,8 @@
 
 /* x->fetch has just begun, as a trial. It is repeated if it is late. */
 void repeat_watch_trial(struct exchange *x);
+/* x->fetch goes to another region. If that is a repeat after a failure, its time is limited. */
+void repeat_watch(struct exchange *x);
 /* The request has stalled. It is repeated if its kind is known to do better elsewhere. */
 void repeat_on_stall(struct exchange *x);
 

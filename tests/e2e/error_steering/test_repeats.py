@@ -32,10 +32,11 @@ SERVICES = {name: {} for name in [
     *(f"all-{fault}" for fault in FAULTS), "one-route", "head", "h2-500", "h2-reset", "h2-page", "not-implemented",
     "writes-500", "writes-reset", *(f"{other}-{page}" for other in OTHER_REGIONS for page in PAGES), "declined", "edge-hangs",
     "everywhere-100", "everywhere-30", "fenced", "fenced-in", "regional", "refused-403", "refused-429", "sticky", "leaves",
-    "abandoned", "reload", "upgrade", "impatient"]} | {
+    "abandoned", "reload", "upgrade", "impatient", "reset-hangs"]} | {
     **{f"{cache}-{fault}": route(f"{cache}-{fault}", cache={"store": "main"} | CACHES[cache]) for cache, fault in CACHE_FAULTS},
     **{f"collapsed-{fault}": route(f"collapsed-{fault}", cache={"store": "main"}) for fault in ("500", "reset")},
     **{f"film-{fault}": route(f"film-{fault}", cache={"store": "main", "slice": "64KiB"}) for fault in ("500", "reset")},
+    "cached-reset-hangs": route("cached-reset-hangs", cache={"store": "main"}),
     "timeout": route("timeout", timeouts={"first_byte": "1s"}),
     "repeat-off": route("repeat-off", {"repeat": False}), "steering-off": {"error_steering": False}}
 for _name in "leaves", "reload", "upgrade":
@@ -234,6 +235,15 @@ def test_so_it_does_from_an_http2_origin(site):
     service.answer(ERROR, US, AP)
     got = service.send()
     assert (got.status, got.headers["retry-after"], got.body, len(service.arrivals(US))) == (503, "7", b"sorry", 1)
+
+
+@pytest.mark.parametrize("name", ["reset-hangs", "cached-reset-hangs"])
+def test_after_a_reset_the_client_does_not_wait_for_a_repeat_that_hangs(site, name):
+    service = Service(site, name)
+    service.answer(reset)
+    service.answer(hang, US, AP)
+    assert service.send(timeout_s=20).status == 502
+    until(lambda: service.log() == [["/", "502", "origin-closed", f"repeat-failed:{US}"]], "the access log has the repeat")
 
 
 def test_so_it_does_if_the_other_regions_decline(site):
