@@ -72,8 +72,8 @@ enum close_reason rescue_in_accept(struct exchange *x)
 static bool rescue_is_declined(const struct exchange *x)
 {
 	if (x->rescue_header && x->reason == REASON_ORIGIN_DIED)
-		return !x->rescue_header->is_experiment &&
-		       http_method_is_safe(x->request->method) && !outcome_may_be_fatal(x);
+		return !x->rescue_header->is_experiment && exchange_can_repeat(x) &&
+		       !outcome_may_be_fatal(x);
 	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED ||
 	       x->reason == REASON_NO_ROUTE || x->reason == REASON_OVERLOADED ||
 	       x->reason == REASON_READ_ONLY || retry_was_unsent(x->reason);

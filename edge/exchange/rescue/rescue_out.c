@@ -66,10 +66,12 @@ static void try_next_target(struct exchange *x)
 	struct rescue_target *target = rescue_targets_select(
 		x->config->rescue_targets, exchange_service_at(x), x->request->host,
 		rescue->cause == RESCUE_OUT_NO_ORIGIN, &rescue->tried);
+	/* If a second origin dies with an experiment, its edge lets no third region have it. */
+	bool is_suspect = is_experiment(rescue) || rescue->local_failure == REASON_ORIGIN_DIED;
 
 	if (target && !rescue->detour.request)
 		rescue->detour.request = rescue_request_build(
-			x, is_experiment(rescue) ? RESCUE_FOR_EXPERIMENT : RESCUE_FOR_CLIENT,
+			x, is_suspect ? RESCUE_FOR_EXPERIMENT : RESCUE_FOR_CLIENT,
 			PRIMARY_NEED_NONE, x->arena);
 	rescue->has_sought = true;
 	rescue->target = rescue->detour.request ? target : NULL;
@@ -258,6 +260,7 @@ static bool rescue_after_failure(struct exchange *x, enum close_reason reason, b
 			return false;
 		outcome_on_origin_failure(x);
 		x->rescue->was_tried_here = true;
+		x->rescue->local_failure = reason;
 		try_next_target(x);
 	} else if (reason == REASON_MEMORY ||
 		   outcome_of_status(reason_status(reason)) != OUTCOME_ERROR ||

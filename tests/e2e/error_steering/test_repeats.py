@@ -32,12 +32,13 @@ SERVICES = {name: {} for name in [
     *(f"all-{fault}" for fault in FAULTS), "one-route", "head", "h2-500", "h2-reset", "h2-page", "not-implemented",
     "writes-500", "writes-reset", *(f"{other}-{page}" for other in OTHER_REGIONS for page in PAGES), "declined", "edge-hangs",
     "everywhere-100", "everywhere-30", "fenced", "fenced-in", "regional", "refused-403", "refused-429", "sticky", "leaves",
-    "abandoned", "reload", "upgrade", "impatient", "reset-hangs"]} | {
+    "abandoned", "reload", "upgrade", "impatient", "reset-hangs", "turns-fatal"]} | {
     **{f"{cache}-{fault}": route(f"{cache}-{fault}", cache={"store": "main"} | CACHES[cache]) for cache, fault in CACHE_FAULTS},
     **{f"collapsed-{fault}": route(f"collapsed-{fault}", cache={"store": "main"}) for fault in ("500", "reset")},
     **{f"film-{fault}": route(f"film-{fault}", cache={"store": "main", "slice": "64KiB"}) for fault in ("500", "reset")},
     "cached-reset-hangs": route("cached-reset-hangs", cache={"store": "main"}),
     "timeout": route("timeout", timeouts={"first_byte": "1s"}),
+    "repeat-off-dies": route("repeat-off-dies", {"repeat": False}),
     "repeat-off": route("repeat-off", {"repeat": False}), "steering-off": {"error_steering": False}}
 for _name in "leaves", "reload", "upgrade":
     SERVICES[_name] = {"stall_timeout": "60s"}  # the test decides when the repeat ends
@@ -180,6 +181,29 @@ def test_a_route_can_turn_repeats_off(site):
     assert service.send().status == 500
     service.wait_until_served_in(US)
     assert max(collections.Counter(seen.header("Serial") for seen in service.arrivals()).values()) == 1
+
+
+def crash(service: Service, *where: str) -> None:
+    for region in where:
+        service.answer(lambda seen, peer, origin=service.origins[region]: origin.stop(), region)
+
+
+def test_so_it_can_for_a_rescued_read_whose_origin_dies(site):
+    service = Service(site, "repeat-off-dies")
+    service.origins[EU].stop()
+    assert service.send().region == US
+    crash(service, US)
+    assert service.send().status == 502 and not service.arrivals(AP)
+
+
+def test_a_known_read_that_has_crashed_two_regions_reaches_no_third(site):
+    service = Service(site, "turns-fatal")
+    service.origins[EU].stop()
+    assert service.send().region == US  # both edges now know it
+    service.origins[EU].start()
+    service.wait_until_served_in(EU)
+    crash(service, EU, US, AP)
+    assert service.send().status == 502 and not service.arrivals(AP)
 
 
 def test_without_error_steering_nothing_leaves(site):
