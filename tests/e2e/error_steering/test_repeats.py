@@ -9,7 +9,6 @@ import signal
 import socket
 import struct
 import threading
-import time
 
 import pytest
 from hyperframe.frame import DataFrame, RstStreamFrame
@@ -295,7 +294,7 @@ def test_a_fault_that_is_everywhere_adds_at_most_a_tenth_to_the_load(site, perce
 def test_so_it_does_if_the_clients_leave_during_the_repeats(site):
     service = Service(site, "impatient")
     service.warm_up()
-    service.answer(lambda seen, peer: (time.sleep(0.35), ERROR(seen, peer)), EU, US, AP)
+    service.answer(lambda seen, peer: (threading.Event().wait(0.35), ERROR(seen, peer)), EU, US, AP)
     service.send_many(["/"] * 200, rps=25, timeout_s=0.6)
     assert len(service.arrivals(US, AP)) <= 50
 
