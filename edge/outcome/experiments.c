@@ -108,8 +108,10 @@ static bool trial_is_due(const struct experiments *all, const struct experiment 
 {
 	if (all->second <= one->failed_at)
 		return false;
+	/* A repeat hides its failure, but not its wait. */
 	if (RULE(safe_trials) && one->has_safe)
-		return true; /* a repeat hides its failure */
+		return one->late_ms <= 0 ||
+		       all->second >= MIN(one->due_at, one->failed_at + SLOW_TRIAL_S);
 	return all->second >= one->due_at || all->n_requests >= one->due_requests;
 }
 
@@ -390,14 +392,20 @@ static struct experiment *find_of_sample(struct experiments *all,
 	return one->course == COURSE_TRYING || one->course == COURSE_AWAY ? one : NULL;
 }
 
-/* It replaces the one with the fewest failures. NULL: all have an order. */
+/* A scanner's kinds give way to any other. */
+static float worth_of(const struct experiment *one)
+{
+	return one->here.n_failed / (one->is_stray ? HERE_MEMORY : 1);
+}
+
+/* It replaces the one with the fewest failures. NULL: all have an order that is needed. */
 static struct experiment *add_experiment(struct experiments *all, uint32_t key)
 {
 	struct experiment *least = NULL;
 
 	for (struct experiment *one = all->kinds; one < all->kinds + EXPERIMENT_KINDS; one++) {
-		if (one->course == COURSE_HOME &&
-		    (!least || one->here.n_failed < least->here.n_failed))
+		if ((one->course == COURSE_HOME || one->is_stray) &&
+		    (!least || worth_of(one) < worth_of(least)))
 			least = one;
 	}
 	if (!least || !key)
@@ -572,10 +580,16 @@ uint64_t experiments_broken_kinds(const struct experiments *all)
 	     one++) {
 		if (one->is_unusual && !one->is_stray &&
 		    !(RULE(mask_unrefuted) && fails_there_too(one)) && clients_fail(all, one) &&
+		    one->here.n_failed > CONFIRM_FAILURES &&
 		    100 * tries_share(one->here) >= BROKEN_PCT)
 			kinds |= UINT64_C(1) << one->key / 2 % 64;
 	}
 	return kinds;
+}
+
+static bool repeats_help(const struct experiments *all, const struct experiment *one)
+{
+	return often_fails(all, one) && one->here.n_failed >= CONFIRM_FAILURES && one->odds > 0;
 }
 
 const struct experiment *experiments_first_helped(const struct experiments *all)
@@ -586,7 +600,7 @@ const struct experiment *experiments_first_helped(const struct experiments *all)
 		return &all->service;
 	for (const struct experiment *one = all->kinds; one < all->kinds + EXPERIMENT_KINDS;
 	     one++) {
-		if (one->course != COURSE_AWAY && !(often_fails(all, one) && is_proven_better(one)))
+		if (one->course != COURSE_AWAY && !repeats_help(all, one))
 			continue;
 		if (!first || one->began_at < first->began_at)
 			first = one;

@@ -30,12 +30,14 @@ struct outcome_window {
 	uint32_t service, last_second;
 	struct window_sample *samples; /* owned; the oldest first */
 	size_t n, max;
-	struct experiments *experiments; /* owned; NULL: nothing has failed lately */
-	float n_forwarded, n_served;     /* of the latest requests, with cache hits */
-	uint32_t forwarded_at;
+	struct experiments *experiments;   /* owned; NULL: nothing has failed lately */
+	float n_forwarded, n_served;       /* of the latest requests, with cache hits */
+	uint32_t forwarded_at, ordered_at; /* the second excludes repeats */
+	uint32_t reported_until;
 	uint32_t fatal_until; /* requests that may kill origins have arrived lately */
 	uint32_t n_waiting,
 		prompt_at; /* long waits since the last prompt answer; its second, or 0 */
+	bool has_answered;
 	struct client_impact impact;
 	struct outcome_totals totals;
 	struct usual usual;
@@ -105,6 +107,7 @@ static bool has_waited(const struct outcome_sample *sample)
 
 static void watch_for_silence(struct outcome_window *window, const struct outcome_sample *sample)
 {
+	window->has_answered |= sample->result == OUTCOME_ANSWERED;
 	if (!has_waited(sample)) {
 		window->n_waiting = 0;
 		window->prompt_at = window->last_second + 1;
@@ -140,7 +143,7 @@ static enum usual_verdict judge_sample(struct outcome_window *window,
 	/* An edge that has just started must not learn a hang as usual. */
 	if (RULE(silence_is_never_usual) && is_silent(window) &&
 	    window->usual.any.n_answers < YOUNG_ANSWERS && !sample->is_long_poll &&
-	    (is_unanswered(sample) || window->prompt_at))
+	    (window->prompt_at || (is_unanswered(sample) && !window->has_answered)))
 		return USUAL_FAILURE;
 	struct outcome_sample whole = *sample;
 
@@ -258,6 +261,10 @@ static void add_forwarded(struct outcome_window *window, const struct outcome_sa
 
 	if (sample->is_extra || sample->repeat == REPEAT_DECLINED)
 		return;
+	if (window->last_second >
+	    window->ordered_at + EVIDENCE_S) /* the share before is outdated */
+		window->n_forwarded = window->n_served = 0;
+	window->ordered_at = window->last_second;
 	if (sample->result >= OUTCOME_BROKEN) {
 		judged.failure = sample->result == OUTCOME_ERROR ? FAILURE_ERROR : FAILURE_BROKEN;
 		judged.is_forwarded = false;
@@ -407,7 +414,10 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 
 	if (window->experiments && classes[OUTCOME_ORIGIN].all.failures)
 		counts->broken_kinds = experiments_broken_kinds(window->experiments);
-	if (!counts->all.failures && !counts->n_forwarded)
+	if (counts->all.failures)
+		window->reported_until = windows->second + WATCH_S;
+	/* Without a row, a GTM would count the smoothed load of clients that left as successes. */
+	if (!counts->n_forwarded && windows->second >= window->reported_until)
 		return false;
 	counts->service = window->service;
 	*ret_counts = *counts;

@@ -223,6 +223,8 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 	float tolerated = 1 / (float)(RULE(young_service) && usual->any.n_answers < YOUNG_ANSWERS
 					      ? SLOW_FACTOR
 					      : USUAL_RECENT);
+	bool may_be_first_poll = RULE(first_polls) && usual->any.n_answers < YOUNG_ANSWERS &&
+				 sample->is_read && sample->result == OUTCOME_ABANDONED;
 	bool is_judged = usual_had_stalled(usual, sample);
 	bool is_unusual = !is_judged && usual_finds_unusual(levels, sample, second);
 
@@ -242,7 +244,8 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 			kind->excess += is_unusual ? 1 : -tolerated;
 		kind->excess = fminf(fmaxf(kind->excess, 0), 2 * USUAL_FIRST);
 		usual_learn(kind, sample, second,
-			    usual_is_changing(kind) || usual_is_changing(&usual->any));
+			    !may_be_first_poll &&
+				    (usual_is_changing(kind) || usual_is_changing(&usual->any)));
 	}
 	return is_unusual ? USUAL_FAILURE : is_odd ? USUAL_DOUBTFUL : USUAL_SUCCESS;
 }

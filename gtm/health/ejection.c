@@ -284,10 +284,11 @@ static bool judge_edge(struct ejection *ejection, const struct ejection_site *si
 		       const struct site_ejections *own)
 {
 	const struct evidence_step step = { site->input.conf, site->input.elapsed_ms };
-	const struct evidence_window peers = sum_edges(site, own, ejection);
+	struct evidence_window peers = sum_edges(site, own, ejection);
 	struct error_limit_input input = site->input;
 	bool is_minority = count_edges(own, true) <= site->max_ejected;
 
+	peers.counts.broken_kinds = 0; /* the edges of a region get the same requests */
 	evidence_add_peer(&ejection->evidence, &peers, true, &step);
 	input.evidence = &ejection->evidence;
 	input.verdict = verdict_of(input.evidence, input.conf);

@@ -61,6 +61,8 @@ static bool is_first_cut(const struct error_limit *limit)
 static struct failback_pace limit_pace(const struct error_limit *limit,
 				       const struct errors_conf *conf, uint32_t ttl_s)
 {
+	if (RULE(brief_fault_returns_at_once) && limit->cause == CAUSE_FAULT && limit->has_ended)
+		return (struct failback_pace){ limit->wait_ms, conf->step_ms, NULL };
 	if (limit->cause == CAUSE_FAULT)
 		return (struct failback_pace){ limit->wait_ms, conf->step_ms, steps_after_fault };
 	return (struct failback_pace){ limit->wait_ms,
@@ -107,10 +109,20 @@ static int64_t wait_after_return(const struct error_limit *limit,
 /* An overload shows as slowness or 503, and in all kinds of request alike. */
 static bool may_be_overload(const struct evidence *evidence)
 {
+	if (evidence_is_proven(evidence)) /* it still fails with nothing but trials */
+		return false;
 	if (RULE(overload_symptoms) && !evidence_is_strained(evidence))
 		return false;
 	return !RULE(overload_is_even) || !evidence->broken_kinds ||
 	       100 * BETTER_FACTOR * failure_share(evidence->all) >= BROKEN_PCT;
+}
+
+/* Than the failure of the last futile move, if that still goes on. */
+static bool is_much_worse(const struct error_limit *limit, double ratio)
+{
+	double before = limit->futile.ratio;
+
+	return ratio > fmin(BETTER_FACTOR * before, 1 - (1 - before) / BETTER_FACTOR);
 }
 
 static void cut_share(struct error_limit *limit, const struct error_limit_input *input)
@@ -131,8 +143,8 @@ static void cut_share(struct error_limit *limit, const struct error_limit_input 
 
 	bool is_fault = !error_limit_is_set(limit) && !may_be_overload(evidence);
 	/* If such requests fail in any region, a part of the clients suffices to show that. */
-	bool is_partial =
-		RULE(part_moves_first) && is_fault && !input->verdict.is_proven && ratio <= MOST;
+	bool is_partial = RULE(part_moves_first) && is_fault && !input->verdict.is_proven &&
+			  (ratio <= MOST || !is_much_worse(limit, ratio));
 
 	if (is_fault || limit->phase == LIMIT_FIRST_PART)
 		share = is_partial ? ALL_PERMILLE - FIRST_PART_PERMILLE : 0;
@@ -140,6 +152,7 @@ static void cut_share(struct error_limit *limit, const struct error_limit_input 
 	limit->wait_ms = wait_after_return(limit, input);
 	limit->returned = (struct attempts){ 0 };
 	limit->returned_failures = 0;
+	limit->has_ended = false;
 	limit->cause = share && !is_partial ? CAUSE_OVERLOAD : CAUSE_FAULT;
 	limit->phase = is_partial ? LIMIT_FIRST_PART : LIMIT_LEAVING;
 	limit->since = input->now;
@@ -171,11 +184,11 @@ static void end_futile_move(struct error_limit *limit, const struct error_limit_
 static bool waits_after_futile_move(const struct error_limit *limit,
 				    const struct error_limit_input *input)
 {
-	double before = limit->futile.ratio, ratio = window_ratio(input->evidence);
+	double ratio = window_ratio(input->evidence);
 
 	return mono_before(input->now, limit->futile.retry_at) &&
 	       ((input->verdict.comparison != COMPARISON_BETTER && ratio <= MOST) ||
-		ratio <= fmin(BETTER_FACTOR * before, 1 - (1 - before) / BETTER_FACTOR));
+		!is_much_worse(limit, ratio));
 }
 
 /* Returns true if the peers now have most of the failures that the move has saved here. */
@@ -222,40 +235,47 @@ static void judge_calm_target(struct error_limit *limit, const struct error_limi
 
 /* ---- the return ---- */
 
-static bool target_relapses(const struct error_limit_input *input)
+/* A target that failed most requests fails again at its first failure. */
+static bool target_relapses(const struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
 
-	return evidence->score >= REPEAT_FAILURES && evidence_still_fails(evidence, input->conf) &&
+	bool is_expected = limit->phase == LIMIT_UNPROVEN && limit->ratio > MOST;
+
+	return (is_expected || evidence->score >= REPEAT_FAILURES) &&
+	       evidence_still_fails(evidence, input->conf) &&
 	       input->verdict.comparison != COMPARISON_NO_BETTER &&
 	       input->verdict.comparison != COMPARISON_ONE_NETWORK;
 }
 
-static void count_returned(struct error_limit *limit, const struct error_limit_input *input)
+/* Returns true if so many requests have succeeded that the same failure would have shown. */
+static bool count_returned(struct error_limit *limit, const struct error_limit_input *input)
 {
 	attempts_add(&limit->returned, evidence_counted(input->evidence), input->elapsed_ms);
 	limit->returned_failures +=
 		input->evidence->failed_rps * (double)input->elapsed_ms / MS_PER_S;
+	return limit->returned.requests * limit->ratio >= CERTAIN_FAILURES;
 }
 
 /* Returns false while it fails. */
 static bool watch_clients_leave(struct error_limit *limit, const struct error_limit_input *input)
 {
-	if (!evidence_still_fails(input->evidence, input->conf))
-		return true;
-	failback_fail(&limit->failback, failback_share(&limit->failback), 0, input->now);
-	return false;
+	if (evidence_still_fails(input->evidence, input->conf)) {
+		limit->returned = (struct attempts){ 0 };
+		limit->has_ended = false;
+		failback_fail(&limit->failback, failback_share(&limit->failback), 0, input->now);
+		return false;
+	}
+	limit->has_ended = count_returned(limit, input) && is_first_cut(limit);
+	return true;
 }
 
 /* Returns false while it fails. */
 static bool watch_clients_return(struct error_limit *limit, const struct error_limit_input *input)
 {
-	count_returned(limit, input);
-	/* So many requests have succeeded that the same failure would have shown. */
-	if (limit->returned.requests * limit->ratio >= CERTAIN_FAILURES && has_stepped(limit) &&
-	    input->evidence->score <= 0)
+	if (count_returned(limit, input) && has_stepped(limit) && input->evidence->score <= 0)
 		limit->phase = LIMIT_WATCHING;
-	if (!target_relapses(input))
+	if (!target_relapses(limit, input))
 		return true;
 	if (input->may_cut && !waits_after_futile_move(limit, input))
 		cut_share(limit, input);
@@ -285,7 +305,8 @@ static void judge_first_part(struct error_limit *limit, const struct error_limit
 		end_futile_move(limit, input);
 	else if (may_follow && phase_ms(limit, input) < WATCH_S * MS_PER_S)
 		return;
-	else if ((due >= CERTAIN_FAILURES || has_left) && input->may_cut)
+	else if ((due >= CERTAIN_FAILURES || has_left) && input->may_cut &&
+		 evidence_still_fails(input->evidence, input->conf))
 		cut_share(limit, input);
 }
 
@@ -376,11 +397,11 @@ int64_t error_limit_return_ms(const struct error_limit *limit, const struct erro
 	return failback_left_ms(limit->failback, &pace, now);
 }
 
-/* Detection allows 3 s for a stall and 2 s for the report. */
+/* The edges' experiments end before the failures are confirmed. */
 struct error_timing error_limit_timing(const struct errors_conf *conf)
 {
 	return (struct error_timing){
-		.detection_ms = 5 * MS_PER_S + CONFIRM_FAILURES_MS,
+		.detection_ms = EVIDENCE_S * MS_PER_S,
 		.longest_wait_ms = MAX(conf->hold_ms, (int64_t)MAX_RETURN_WAIT_S * MS_PER_S),
 		.steps_ms = (int64_t)(ARRAY_LEN(steps_after_fault) - 2) * conf->step_ms +
 			    MAX(conf->step_ms, (int64_t)EVIDENCE_S * MS_PER_S),

@@ -39,6 +39,7 @@ struct error_limit {
 		CAUSE_FAULT,
 		CAUSE_OVERLOAD, /* assumed while a cut leaves it clients */
 	} cause;
+	bool has_ended; /* the failure, before its clients had left */
 	struct error_evidence evidence;
 	double ratio, usual_rps; /* of failures at the first cut; with all its clients */
 	double served_rps;       /* at the last cut */

@@ -101,7 +101,9 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 				  input->evidence->window.counts.n_proven >= CONFIRM_FAILURES;
 	}
 	/* Peers that are full themselves are better only than a region that serves little. */
-	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
+	const struct error_ratio now = evidence_counted(input->evidence);
+
+	input->may_cut &= any_works || 100.0 * now.failures > MOST_PCT * (double)now.requests;
 	input->may_guess = RULE(guess_for_idle_peers) && any_works && !any_fails;
 	/* One client must not be able to empty a region on no evidence. */
 	if (input->verdict.is_one_network && input->verdict.comparison == COMPARISON_UNKNOWN &&
@@ -147,10 +149,6 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 			   site->errors.phase != LIMIT_UNPROVEN;
 	input.may_cut &= !awaits_ejection;
 	error_limit_update(&site->errors, &input);
-	/* Answers that expire soon let the clients leave at once if the suspicion is confirmed. */
-	status->is_on_trial |= RULE(short_ttl_on_suspicion) && site->errors.phase == LIMIT_NONE &&
-			       site->evidence.score >= REPEAT_FAILURES &&
-			       !site->evidence.is_confirmed && !input.verdict.is_proven;
 	status->state = error_state_of(&input, is_over_capacity, awaits_ejection);
 	if (site->errors.failback.shed_permille)
 		status->evidence = site->errors.evidence;
@@ -280,9 +278,9 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 			 !service->conf->is_active_passive && peers_shed_clients(service, region);
 
 	its->hosts_ms = MAX(its->hosts_ms - step->elapsed_ms, (int64_t)0);
-	/* Failures that began earlier have another cause. */
+	/* Failures that began earlier have another cause, unless forwarded requests came first. */
 	if (is_needed && spill->expected_rps > SURGE * spill->demand_rps &&
-	    (its->hosts_ms || !its->is_confirmed))
+	    (its->hosts_ms || !its->is_confirmed || evidence_is_strained(its)))
 		its->hosts_ms = 2 * error_limit_settle_ms(service->conf->lead->ttl_s);
 	its->is_swamped = its->hosts_ms && its->score > 0 && load_rps > SURGE * its->usual_rps &&
 			  SURGE * load_rps > its->full_rps;
@@ -295,6 +293,10 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
 	else if (its->score <= 0) /* the estimate may be too low */
 		its->full_rps *= pow(SURGE, elapsed_s / MAX_RETURN_WAIT_S);
+	/* The estimate lacks what it has served for the edges of other regions. */
+	if (RULE(served_load_fits) && its->full_rps > 0 && !counts->all.failures &&
+	    !counts->n_forwarded)
+		its->full_rps = fmax(its->full_rps, load_rps);
 
 	service->is_overloaded |= its->is_swamped && its->full_rps > 0;
 	spill->keeps_own = its->full_rps > 0 && SURGE * its->full_rps < spill->usage.capacity_rps;

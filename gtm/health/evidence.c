@@ -72,6 +72,7 @@ static void evidence_decay(struct evidence *evidence, const struct evidence_step
 	if (evidence->all.requests <= EVIDENCE_REQUESTS || !evidence->window.counts.all.requests)
 		return;
 	attempts_scale(&evidence->all, kept);
+	evidence->ignored *= kept;
 	evidence->futile *= kept;
 	evidence->proven *= kept;
 	evidence->strained *= kept;
@@ -84,12 +85,14 @@ static void evidence_count(struct evidence *evidence, const struct evidence_step
 
 	evidence_decay(evidence, step);
 	attempts_add(&evidence->all, evidence_counted(evidence), step->elapsed_ms);
+	evidence->ignored += counts->ignored.failures * weight;
 	evidence->futile += counts->n_futile * weight;
 	evidence->proven += counts->n_proven * weight;
 	evidence->strained += (counts->n_slow + counts->n_busy) * weight;
 	evidence->networks |= counts->networks;
 	evidence->failed_networks |= counts->failed_networks;
-	evidence->broken_kinds |= counts->broken_kinds;
+	if (counts->all.failures)
+		evidence->broken_kinds = counts->broken_kinds;
 }
 
 void evidence_add_peer(struct evidence *evidence, const struct evidence_window *peer,
@@ -110,11 +113,18 @@ void evidence_add_peer(struct evidence *evidence, const struct evidence_window *
 	    peer->counts.n_slow + peer->counts.n_busy > peer->counts.all.failures / 2)
 		return;
 	/* Moved clients that fail at once look like scanners there. */
-	evidence->peers_failed_rps += failed_rps(peer, peer->counts.all);
+	bool has_scanner = BETTER_FACTOR * evidence->ignored >= evidence->all.failures;
+
+	evidence->peers_failed_rps +=
+		failed_rps(peer, has_scanner ? counted_of(&peer->counts) : peer->counts.all);
 	evidence->peers_peak_rps = fmax(evidence->peers_peak_rps, evidence->peers_failed_rps);
 	/* Where nearly everything fails, the kinds are not to blame. */
-	if (100.0 * count.failures <= MOST_PCT * (double)count.requests)
+	if (100.0 * count.failures <= MOST_PCT * (double)count.requests) {
 		evidence->peers_kinds[0] |= peer->counts.broken_kinds;
+	} else if (count.requests >= CERTAIN_FAILURES) {
+		evidence->peers_kinds[0] &= ~peer->counts.broken_kinds;
+		evidence->peers_kinds[1] &= ~peer->counts.broken_kinds;
+	}
 }
 
 bool evidence_is_strained(const struct evidence *evidence)

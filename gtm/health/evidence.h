@@ -43,10 +43,12 @@ struct evidence { /* zero-initialized */
 	int64_t failing_ms; /* how long it has been above 0 */
 	bool is_confirmed;  /* from enough failures for long enough, until the score is 0 */
 	struct attempts all, there[N_PEERS];
-	double futile, proven, strained; /* of `all.failures`; the last are slow or 503 */
-	uint64_t networks, failed_networks, broken_kinds; /* since the first failure */
-	uint64_t peers_kinds[2]; /* broken there in this period, and in the one before */
-	int64_t period_ms;       /* of that period */
+	double futile, proven, strained;    /* of `all.failures`; the last are slow or 503 */
+	double ignored;                     /* failures besides those */
+	uint64_t networks, failed_networks; /* since the first failure */
+	uint64_t broken_kinds;              /* at the last failure */
+	uint64_t peers_kinds[2];            /* broken there in this period, and in the one before */
+	int64_t period_ms;                  /* of that period */
 	double peers_failed_rps, peers_peak_rps; /* in this step; in any */
 };
 

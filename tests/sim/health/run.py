@@ -29,6 +29,7 @@ TARGETS = (0.25, 1, 1)  # of 0.4.0's scores
 LIMITS = {"worse": "worse than steering off", "amplifies": "over 10% more load from a fault that is everywhere"}
 CASE_SEEDS = range(1, 13)
 FEW = 0.15  # of a region's clients
+POISON_RPS = 0.5
 
 Run = dict
 # Each check is true of a right run. `late_failed` allows for the few requests that test a failed place.
@@ -40,11 +41,15 @@ CHECKS = {
     "affected served": lambda r: r["late_affected_failed"] <= 0.10,  # of those that fail without steering
     "reads saved": lambda r: r["affected_failed"] < 0.01 or "no-rescue" in r["world"],  # from the first second
     "half saved": lambda r: r["affected_failed"] <= 0.5,
-    "others served": lambda r: r["others_failed"] <= 0.1 * r["duration"],  # one crash may show that it is poison
+    # A request that blocks an origin shows that only by a stall in a second region, once for each edge.
+    "poison stays": lambda r: r["poison_forwarded"] == 0,
+    "poison soon stays": lambda r: r["poison_forwarded"] <= 0.1 * POISON_RPS * r["duration"],
     "few away": lambda r: r["away"] <= 0.05 * r["duration"],  # needlessly, by DNS or forwarded
     "little load": lambda r: not r["amplifies"],
     "nobody moves": lambda r: r["peak_away"] == r["peak_others_away"] == 0,
     "few move": lambda r: max(r["peak_away"], r["peak_others_away"]) <= FEW,
+    # Without rescue, only moved clients can show that a kind fails in another region too.
+    "move undone": lambda r: r["away"] <= FEW * r["duration"] if "no-rescue" in r["world"] else r["peak_away"] <= FEW,
     "others stay": lambda r: r["peak_others_away"] == 0,
     "soon back": lambda r: r["last_away"] <= r["duration"] + 30 + r["ttl"],
     "soon served": lambda r: r["last_bad"] <= r["duration"] + 18,
@@ -59,13 +64,13 @@ CASES = {
     **dict.fromkeys(("hang-from-start", "grpc-trailers", "all-404", "slow-restart"), (*LEAVE, "status right")),
     **dict.fromkeys(("shed-fifth", "shed-fifth-pollers"), ("95% served", "others stay", "reported", "status right")),
     **dict.fromkeys(("posts-hang", "third-of-networks", "third-idle-peers"), ("affected served", "others stay", "reported")),
-    "six-kinds": (*ALL_SUFFER, "few away"),
+    **dict.fromkeys(("six-kinds", "local-pages"), ("move undone", "others stay", "reported", "little load")),
     "night-polls": ("few move", "few away", "never critical"),
     "flapping": ("half saved", "reads saved", "others stay"),
     "queue": ("85% served", "others stay", "reported"),
     "primary-500": ("served", "reported"),
-    **dict.fromkeys(("poison-crashes", "poison-blocks"), ("others served", "reported")),
-    "local-pages": ALL_SUFFER,
+    "poison-crashes": ("poison stays", "reported"),
+    "poison-blocks": ("poison soon stays", "reported"),
     "deploy": ("soon back", "others stay"),
     "lossy-link": ("nobody moves", "never critical"),
     **dict.fromkeys(("long-polls", "scanner"), ("few move", "never critical")),
