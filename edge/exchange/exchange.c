@@ -64,8 +64,19 @@ static enum exchange_step bypass_cache(struct exchange *x)
 	if (!rescue_out_decide(x, false))
 		return exchange_refuse(x, REASON_RESCUE_DECLINED);
 	/* A trial must reach an origin by a fetch of its own, which can be repeated. */
-	return x->is_rescued_out || rescue_out_is_trial(x) ? enter_state(x, EXCHANGE_FETCH)
-							   : STEP_AGAIN;
+	if (!x->is_rescued_out && !rescue_out_is_trial(x))
+		return STEP_AGAIN;
+	if (rescue_out_is_for_errors(x))
+		x->try_stale = lookup_find_stale;
+	return enter_state(x, EXCHANGE_FETCH);
+}
+
+/* A stale copy that replaces a failed fetch may have to wait for its file. */
+static enum exchange_step fetch_or_serve(struct exchange *x)
+{
+	if (!x->try_stale || !x->lookup || x->lookup->outcome != LOOKUP_STALE)
+		return step_fetch(x);
+	return x->lookup->served ? step_lookup(x) : exchange_refuse(x, REASON_ORIGIN_CLOSED);
 }
 
 static enum exchange_step proxy_request(struct exchange *x)
@@ -326,7 +337,7 @@ static const struct exchange_pipeline pipeline = {
 		[EXCHANGE_FILE]    = { step_file,       proxy_request },
 		[EXCHANGE_LOOKUP]  = { step_lookup,     bypass_cache },
 		[EXCHANGE_BUFFER]  = { step_buffer,     NULL },
-		[EXCHANGE_FETCH]   = { step_fetch,      NULL },
+		[EXCHANGE_FETCH]   = { fetch_or_serve,  NULL },
 		[EXCHANGE_DELIVER] = { machine_deliver, NULL },
 		[EXCHANGE_TUNNEL]  = { NULL,            NULL }, /* only events drive it */
 		[EXCHANGE_FINISH]  = { step_finish,     NULL },

@@ -569,6 +569,29 @@ bool lookup_try_stale(struct exchange *x)
 	return true;
 }
 
+/* A slice is no whole response, and the other slices may be missing. */
+static bool may_find_stale(const struct exchange *x)
+{
+	return !x->lookup->bypass && !x->lookup->slices && !only_if_cached(x) &&
+	       !probe_is_claimed(x);
+}
+
+bool lookup_find_stale(struct exchange *x)
+{
+	struct cache_found found;
+
+	MUST(!x->lookup);
+	if (lookup_create(x) == 0 && may_find_stale(x) &&
+	    lookup_find(x, &x->lookup->key, x->arena, &found) == 0) {
+		x->lookup->stored = found.object;
+		if (found.object && partial_accepts_object(x, found.object) && lookup_try_stale(x))
+			return true;
+	}
+	if (x->lookup)
+		lookup_discard(x);
+	return false;
+}
+
 /* The fill has checked stale-if-error for the leader. This checks it for this request. */
 static enum exchange_step lookup_on_failure(struct exchange *x, enum close_reason reason)
 {

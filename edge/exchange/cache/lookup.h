@@ -162,6 +162,8 @@ void lookup_fill_ended(struct exchange *x);
 /* After an origin failure, serves the stored object and stops waiting, if stale-if-error allows it
  * for this client (RFC 5861 4). */
 bool lookup_try_stale(struct exchange *x);
+/* The same after lookup_discard(). It searches only the memory cache. */
+bool lookup_find_stale(struct exchange *x);
 
 /* The head hook for uncached responses. A successful unsafe request invalidates its URL (RFC 9111
  * 4.4), and so does a HEAD that shows a different representation (4.3.5). */

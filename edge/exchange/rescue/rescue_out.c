@@ -172,6 +172,11 @@ bool rescue_out_is_deferred(const struct exchange *x)
 	return x->rescue && x->rescue->is_deferred;
 }
 
+bool rescue_out_is_for_errors(const struct exchange *x)
+{
+	return x->rescue && x->rescue->cause == RESCUE_OUT_ERRORS && !rescue_out_is_required(x);
+}
+
 bool rescue_out_is_trial(const struct exchange *x)
 {
 	return x->rescue && x->rescue->is_trial;

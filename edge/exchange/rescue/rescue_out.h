@@ -16,6 +16,8 @@
  * must be refused, because the region is passive and nothing can take it. */
 bool rescue_out_decide(struct exchange *x, bool may_defer);
 bool rescue_out_is_deferred(const struct exchange *x);
+/* After rescue_out_decide(): it is forwarded, or a trial, because such requests fail here. */
+bool rescue_out_is_for_errors(const struct exchange *x);
 /* Its kind is being forwarded, and this one stays to show whether that is still needed. */
 bool rescue_out_is_trial(const struct exchange *x);
 /* The last check before the fetch. It may set x->is_rescued_out. */
