@@ -48,6 +48,7 @@ static bool relay_try_stale(struct exchange *x)
 	if (!x->try_stale || !x->try_stale(x))
 		return false;
 	fetch_leave(TAKE(x->fetch));
+	repeat_cancel(x);
 	return true;
 }
 
@@ -58,10 +59,11 @@ static void on_relay_head(void *arg, struct http_head *head, bool end)
 	if (x->is_local)
 		return;
 	x->first_byte_us = exchange_elapsed_us(x);
-	if (allows_stale_if_error(head->status) && relay_try_stale(x))
-		return;
 	if ((head->status >= 400 || x->repeat) && x->config->rescue_targets &&
 	    repeat_on_head(x, head, end))
+		return;
+	/* After the repeat, because a stale copy would make a failed trial count as a success. */
+	if (allows_stale_if_error(head->status) && relay_try_stale(x))
 		return;
 	int r = x->upgrade.len || head->body == HTTP_BODY_TUNNEL
 			? tunnel_check_response(x->request, x->upstream, head,

@@ -12,6 +12,8 @@
 
 #define REPEAT_KIND OBJ_KIND('r', 'e', 'p', 't')
 
+enum { DELIVERY_DIVISOR = 10 }; /* of the time left: the part for sending the first response */
+
 struct repeat {
 	uint32_t kind;
 	struct exchange *x;
@@ -49,14 +51,28 @@ static void go_back_to_held(struct repeat *repeat, enum outcome_repeat result)
 	relay_resume(x, &held);
 }
 
+/* The latest end of a repeat after which the first response can be sent within `timeouts.total`. */
+static mono_t latest_end(const struct exchange *x)
+{
+	const struct request_timeouts *own = x->route->conf->merged_timeouts;
+	int64_t total_ms = own && own->total_set ? own->total_ms : x->config->total_timeout_ms;
+	int64_t left_ms = total_ms - mono_diff_ms(loop_now(x->ctx->loop), x->began_at);
+
+	return total_ms ? mono_add_ms(x->began_at, total_ms - left_ms / DELIVERY_DIVISOR)
+			: MONO_NEVER;
+}
+
 /* A client that has an error waiting for it must not wait long for a better answer. */
 static void limit_repeat(struct repeat *repeat)
 {
 	struct exchange *x = repeat->x;
 	int64_t patience_ms = outcome_patience_ms(x);
+	mono_t end = latest_end(x);
 
 	if (patience_ms)
-		loop_timer_set(&repeat->timer, mono_add_ms(loop_now(x->ctx->loop), patience_ms));
+		end = mono_min(end, mono_add_ms(loop_now(x->ctx->loop), patience_ms));
+	if (mono_before(end, MONO_NEVER))
+		loop_timer_set(&repeat->timer, end);
 }
 
 /* ---- the first attempt ---- */
@@ -166,6 +182,14 @@ void repeat_on_stall(struct exchange *x)
 {
 	if (waits_for_own_origin(x) && rescue_out_does_better(x) && repeat_of(x))
 		on_repeat_timer(x->repeat);
+}
+
+void repeat_cancel(struct exchange *x)
+{
+	if (x->repeat)
+		release_held(x->repeat);
+	if (rescue_out_awaits_repeat(x))
+		rescue_out_give_up(x, REPEAT_FAILED);
 }
 
 bool repeat_on_head(struct exchange *x, struct http_head *head, bool end)

@@ -15,6 +15,8 @@ void repeat_watch_trial(struct exchange *x);
 void repeat_watch(struct exchange *x);
 /* The request has stalled. It is repeated if its kind is known to do better elsewhere. */
 void repeat_on_stall(struct exchange *x);
+/* A stale copy has replaced x->fetch, which has failed. This one also works without rescue. */
+void repeat_cancel(struct exchange *x);
 
 /* Both are events of x->fetch. True: the relay must ignore it. They can end the exchange. */
 bool repeat_on_head(struct exchange *x, struct http_head *head, bool end);

@@ -25,6 +25,7 @@ FAULTS = {"500": ERROR, "503": reply("503 Service Unavailable"), "reset": reset,
 CACHES = {"cached": {}, "shared": {"share": "region"}, "shielded": {"shield": US}, "shield-here": {"shield": EU},
           "sliced": {"slice": "64KiB"}}
 CACHE_FAULTS = list(itertools.product(CACHES, ("500", "reset")))
+STALE = {"500": ("cached", ERROR), "reset": ("cached", reset), "shared": ("shared", ERROR)}
 PAGES = {"small": (b"sorry\n", {}), "large": (os.urandom(3_000_000), {}), "close": (os.urandom(200_000), {"Connection": "close"})}
 OTHER_REGIONS = {"fails": reply("502 Bad Gateway"), "resets": reset, "hangs": hang}
 SERVICES = {name: {} for name in [
@@ -37,6 +38,8 @@ SERVICES = {name: {} for name in [
     **{f"film-{fault}": route(f"film-{fault}", cache={"store": "main", "slice": "64KiB"}) for fault in ("500", "reset")},
     "cached-reset-hangs": route("cached-reset-hangs", cache={"store": "main"}),
     "timeout": route("timeout", timeouts={"first_byte": "1s"}),
+    **{f"total-{fault}": route(f"total-{fault}", timeouts={"total": "5s"}) | {"stall_timeout": "60s"} for fault in ("503", "reset")},
+    **{f"stale-{name}": route(f"stale-{name}", cache={"store": "main"} | CACHES[cache]) for name, (cache, _) in STALE.items()},
     "repeat-off-dies": route("repeat-off-dies", {"repeat": False}),
     "repeat-off": route("repeat-off", {"repeat": False}), "steering-off": {"error_steering": False}}
 for _name in "leaves", "reload", "upgrade":
@@ -269,7 +272,31 @@ def test_after_a_reset_the_client_does_not_wait_for_a_repeat_that_hangs(site, na
     until(lambda: service.log() == [["/", "502", "origin-closed", f"repeat-failed:{US}"]], "the access log has the repeat")
 
 
-def test_so_it_does_if_the_other_regions_decline(site):
+@pytest.mark.parametrize("fault,status", [("503", 503), ("reset", 502)])
+def test_a_repeat_ends_before_the_total_timeout(site, fault, status):
+    service = Service(site, f"total-{fault}")
+    service.answer(FAULTS[fault])
+    service.answer(hang, US, AP)
+    assert service.send().status == status and service.arrivals(US)
+
+
+@pytest.mark.parametrize("name", STALE)
+def test_a_forwarded_kind_gets_a_stale_copy_if_the_other_region_fails_too(site, name):
+    def is_forwarded() -> bool:
+        service.send_many([f"/a/{next(numbers)}" for _ in range(10)], rps=20)
+        return [line[3] for line in service.log()[-10:]].count(f"errors:{US}") >= 8
+    service, numbers, fault = Service(site, f"stale-{name}"), itertools.count(2), STALE[name][1]
+    service.answer(served(EU, Cache_Control="max-age=10, stale-if-error=1000", Age="8"))
+    assert service.send("/a/1").region == EU
+    service.answer(fault)
+    until(is_forwarded, "the kind is forwarded", 120)
+    until(lambda: service.send("/a/1").region == US, "the copy is stale, and a fresh response is preferred")
+    service.answer(fault, US, AP)
+    assert [service.send("/a/1").region for _ in range(3)] == [EU] * 3
+    assert service.send("/a/0").status >= 500
+
+
+def test_the_client_gets_its_error_page_if_the_other_regions_decline(site):
     service = Service(site, "declined")
     fail_with_page(service, "large")
     for region in US, AP:
