@@ -122,6 +122,12 @@ static bool is_silent(const struct outcome_window *window)
 	return window->n_waiting >= SILENT_RUN && window->last_second >= window->prompt_at + 1;
 }
 
+/* Long polls end in runs, but not for long without any prompt answer. */
+static bool is_among_prompt_answers(const struct outcome_window *window)
+{
+	return !is_silent(window) || window->last_second < window->prompt_at + ERROR_WINDOW_S;
+}
+
 /* While others are answered, a read that waits may be a long poll. Only its end tells. */
 static bool awaits_its_end(const struct outcome_window *window, const struct outcome_sample *sample)
 {
@@ -155,7 +161,7 @@ static enum usual_verdict judge_sample(struct outcome_window *window,
 
 	/* How long a poll waits depends on the hour. */
 	if (RULE(long_polls) && verdict == USUAL_FAILURE && sample->is_long_poll &&
-	    sample->result == OUTCOME_ANSWERED && !is_silent(window))
+	    sample->result == OUTCOME_ANSWERED && is_among_prompt_answers(window))
 		return USUAL_DOUBTFUL;
 	return verdict;
 }
@@ -199,7 +205,7 @@ static enum trouble trouble_of(const struct outcome_window *window,
 {
 	if (verdict == USUAL_FAILURE)
 		return standing == STANDING_IGNORED ? TROUBLE_STRAY : TROUBLE_UNUSUAL;
-	if (RULE(long_polls) && sample->is_long_poll && !is_silent(window))
+	if (RULE(long_polls) && sample->is_long_poll && is_among_prompt_answers(window))
 		return TROUBLE_NONE;
 	return RULE(try_usual_waits) && has_waited(sample) ? TROUBLE_USUAL : TROUBLE_NONE;
 }

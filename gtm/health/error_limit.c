@@ -91,7 +91,8 @@ static unsigned share_to_keep(const struct error_limit *limit, double load_rps, 
 	    (is_served && failure_share(limit->returned) > MOST * limit->ratio))
 		return 0;
 	share *= 1 - ratio;
-	share = has_stepped(limit) ? fmax(share - SHARE_UNIT, 0) : share * HEADROOM_PCT / 100;
+	share = has_stepped(limit) ? fmax(share - OVERLOAD_STEP_PERMILLE, 0)
+				   : share * HEADROOM_PCT / 100;
 	return (unsigned)(share / SHARE_UNIT) * SHARE_UNIT;
 }
 
@@ -277,7 +278,7 @@ static bool watch_clients_return(struct error_limit *limit, const struct error_l
 		limit->phase = LIMIT_WATCHING;
 	if (!target_relapses(limit, input))
 		return true;
-	if (input->may_cut && !waits_after_futile_move(limit, input))
+	if (input->may_cut)
 		cut_share(limit, input);
 	return false;
 }

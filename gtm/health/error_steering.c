@@ -293,10 +293,6 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
 	else if (its->score <= 0) /* the estimate may be too low */
 		its->full_rps *= pow(SURGE, elapsed_s / MAX_RETURN_WAIT_S);
-	/* The estimate lacks what it has served for the edges of other regions. */
-	if (RULE(served_load_fits) && its->full_rps > 0 && !counts->all.failures &&
-	    !counts->n_forwarded)
-		its->full_rps = fmax(its->full_rps, load_rps);
 
 	service->is_overloaded |= its->is_swamped && its->full_rps > 0;
 	spill->keeps_own = its->full_rps > 0 && SURGE * its->full_rps < spill->usage.capacity_rps;
@@ -335,9 +331,15 @@ static unsigned wanted_shed(const struct planner_site *site)
 	return site->errors.failback.shed_permille;
 }
 
-/* The factor by which the regions' cuts fit the cap. Capacity is in requests a second if all
- * regions state one, and else in edges. */
-static double fit_to_cap(const struct planner *planner, const struct planner_service *service)
+static bool site_mostly_fails(const struct planner_site *site)
+{
+	return 100 * site->errors.ratio > MOST_PCT;
+}
+
+/* The share of the capacity that the cuts would remove, of the regions that `mostly_fail` or of the
+ * others. Capacity is in requests a second if all regions state one, and else in edges. */
+static double capacity_shed(const struct planner *planner, const struct planner_service *service,
+			    bool mostly_fail)
 {
 	struct {
 		double all, shed;
@@ -346,7 +348,9 @@ static double fit_to_cap(const struct planner *planner, const struct planner_ser
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		const struct planner_site *site = service->sites[i];
 		double up = service->spill.sites[i]->ceiling_permille / (double)ALL_PERMILLE;
-		double shed = up * wanted_shed(site) / ALL_PERMILLE;
+		double shed = site_mostly_fails(site) == mostly_fail
+				      ? up * wanted_shed(site) / ALL_PERMILLE
+				      : 0;
 		double capacity_rps = service->spill.sites[i]->usage.capacity_rps;
 		double n_edges =
 			site->signals.has_static
@@ -358,9 +362,18 @@ static double fit_to_cap(const struct planner *planner, const struct planner_ser
 		edges.all += up * n_edges;
 		edges.shed += shed * n_edges;
 	}
-	double shed = isinf(rps.all) ? edges.shed / fmax(edges.all, 1e-3)
-				     : rps.shed / fmax(rps.all, 1e-3);
+	return isinf(rps.all) ? edges.shed / fmax(edges.all, 1e-3) : rps.shed / fmax(rps.all, 1e-3);
+}
+
+/* The factor by which such regions' cuts fit the cap. Those that mostly fail come first. */
+static double fit_to_cap(const struct planner *planner, const struct planner_service *service,
+			 bool mostly_fail)
+{
 	double most = planner->conf->rules->errors.max_capacity_pct / 100.0;
+	double shed = capacity_shed(planner, service, mostly_fail);
+
+	if (!mostly_fail)
+		most = fmax(most - capacity_shed(planner, service, true), 0);
 	return shed > most ? most / shed : 1;
 }
 
@@ -434,12 +447,14 @@ static void keep_lossy_region(const struct planner *planner, struct planner_serv
 
 static void apply_error_limits(struct planner *planner, struct planner_service *service)
 {
-	double factor = fit_to_cap(planner, service);
+	const double factors[] = { fit_to_cap(planner, service, false),
+				   fit_to_cap(planner, service, true) };
 	region_set last = last_fenced_regions(planner, service);
 
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		struct planner_site *site = service->sites[i];
 		struct spill_site *spill = service->spill.sites[i];
+		double factor = factors[site_mostly_fails(site)];
 		bool is_capped = factor < 1 && wanted_shed(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
 		unsigned fits = shed && 100 * failure_share(site->evidence.all) <= MOST_PCT

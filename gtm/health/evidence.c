@@ -95,6 +95,16 @@ static void evidence_count(struct evidence *evidence, const struct evidence_step
 		evidence->broken_kinds = counts->broken_kinds;
 }
 
+/* The scanner's failures will follow the move, which must not undo it. */
+static bool has_outage_and_scanner(const struct evidence *evidence)
+{
+	const struct error_ratio now = evidence_counted(evidence);
+	double ratio = fmax(failure_share(evidence->all), now.failures / fmax(now.requests, 1));
+
+	return 100 * ratio > MOST_PCT &&
+	       BETTER_FACTOR * evidence->ignored >= evidence->all.failures;
+}
+
 void evidence_add_peer(struct evidence *evidence, const struct evidence_window *peer,
 		       bool is_working, const struct evidence_step *step)
 {
@@ -113,10 +123,9 @@ void evidence_add_peer(struct evidence *evidence, const struct evidence_window *
 	    peer->counts.n_slow + peer->counts.n_busy > peer->counts.all.failures / 2)
 		return;
 	/* Moved clients that fail at once look like scanners there. */
-	bool has_scanner = BETTER_FACTOR * evidence->ignored >= evidence->all.failures;
-
 	evidence->peers_failed_rps +=
-		failed_rps(peer, has_scanner ? counted_of(&peer->counts) : peer->counts.all);
+		failed_rps(peer, has_outage_and_scanner(evidence) ? counted_of(&peer->counts)
+								  : peer->counts.all);
 	evidence->peers_peak_rps = fmax(evidence->peers_peak_rps, evidence->peers_failed_rps);
 	/* Where nearly everything fails, the kinds are not to blame. */
 	if (100.0 * count.failures <= MOST_PCT * (double)count.requests) {
