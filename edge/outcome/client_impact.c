@@ -14,14 +14,14 @@
 void client_impact_decay(struct client_impact *impact)
 {
 	/* In this many responses, twice the listed share of failures is critical. */
-	const float least = 100.0F * CONFIRM_FAILURES / (2 * IMPACT_PCT);
-	float kept = fmaxf(1 - 4.0F / EVIDENCE_S, least / fmaxf(impact->n_responses, least));
+	const float least = 100.0F * CONFIRM_FAILURES / (BETTER_FACTOR * IMPACT_PCT);
+	float kept = fmaxf(1 - 1.0F / IMPACT_MEMORY_S, least / fmaxf(impact->n_responses, least));
 
 	impact->n_responses *= kept;
 	for (size_t i = 0; i < N_FAILURE_KINDS; i++) {
 		impact->failures[i].n_failed *= kept;
 		impact->failures[i].n_own *= kept;
-		impact->failures[i].n_recent *= 1 - 2.0F / EVIDENCE_S;
+		impact->failures[i].n_recent *= 1 - 1.0F / IMPACT_RECENT_S;
 	}
 }
 
@@ -44,7 +44,7 @@ enum impact client_impact_of(const struct client_impact *impact, enum failure_ki
 	if (!impact_exceeds(impact, count->n_failed, REPEAT_FAILURES, share))
 		return IMPACT_NONE;
 	if (quiet_s > EVIDENCE_S) /* the next request of a quiet service may still be due */
-		return quiet_s < 2 * count->gap_s && count->gap_s <= MAX_RETURN_WAIT_S
+		return quiet_s < PEAK_FACTOR * count->gap_s && count->gap_s <= MAX_RETURN_WAIT_S
 			       ? IMPACT_WARNING
 			       : IMPACT_NONE;
 	/* An edge that has lost its clients keeps its old counts, and gets a few test requests. */

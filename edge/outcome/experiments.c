@@ -58,7 +58,7 @@ static bool mostly_fails(const struct experiments *all, const struct experiment 
 {
 	if (is_service(all, one))
 		return clients_fail(all, one);
-	return one->here.n_failed > KIND_FAILURES && 100 * tries_share(one->here) > MOST_PCT;
+	return one->here.n_failed >= CERTAIN_FAILURES && 100 * tries_share(one->here) > MOST_PCT;
 }
 
 /* Also if repeats hide the failures. */

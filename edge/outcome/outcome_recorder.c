@@ -69,7 +69,7 @@ static void repay_debts(struct outcome_rate *rate)
 
 	for (size_t i = 0; i < ARRAY_LEN(rate->debts); i++)
 		rate->debts[i] = fminf(fmaxf(rate->debts[i] - earned, 0),
-				       REPEAT_FAILURES + MAX_REPEAT_DEBT_S * earned);
+				       FREE_FAILED_REPEATS + MAX_REPEAT_DEBT_S * earned);
 }
 
 void outcome_rate_add(struct outcome_rate *rate, uint32_t second)
@@ -87,7 +87,7 @@ bool outcome_rate_allows_repeat(const struct outcome_rate *rate, bool has_worked
 {
 	float per_second = (float)MAX(rate->n, rate->n_before) * REPEAT_BUDGET_PCT / 100;
 
-	return !RULE(repeat_budget) || rate->debts[has_worked] < REPEAT_FAILURES + per_second;
+	return !RULE(repeat_budget) || rate->debts[has_worked] < FREE_FAILED_REPEATS + per_second;
 }
 
 void outcome_rate_add_failed_repeat(struct outcome_rate *rate, bool has_worked)

@@ -62,7 +62,7 @@ void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint
 		client->is_failing = true;
 		client->n_in_run = 0;
 	} else if (++client->n_in_run >=
-		   (client->is_failing && !client->was_served ? 2 : 1) * SERVED_RUN) {
+		   (client->is_failing && !client->was_served ? NEVER_SERVED_RUN : SERVED_RUN)) {
 		client->is_failing = false;
 		client->was_served = true;
 	}

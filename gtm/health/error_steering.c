@@ -49,13 +49,12 @@ static bool is_over_capacity(const struct planner *planner, const struct planner
 	double full = fmax(its->load_rps / fmax(its->capacity_rps, 1),
 			   total->load_rps / fmax(total->capacity_rps, 1));
 
-	/* It should still serve half of the load that it has room for. */
 	return service->sites[region]->evidence.is_swamped ||
 	       (steer_name_can_spill(service->conf->lead) &&
 		!service->spill.sites[region]->keeps_own &&
 		100 * full > planner->conf->rules->spillover.high_pct &&
 		failure_share(service->sites[region]->evidence.all) <
-			1 - HEADROOM_PCT / 200.0 / full);
+			1 - LEAST_SERVED_PCT / 100.0 / full);
 }
 
 static struct error_limit_input site_limit_input(const struct errors_step *step,
@@ -185,7 +184,7 @@ static unsigned max_ejected_edges(const struct planner_site *site)
 {
 	return site->signals.has_static || site->override.is_forced_up
 		       ? 0
-		       : site->signals.edges.n_works / 2U;
+		       : site->signals.edges.n_works * (unsigned)MAX_EJECTED_PCT / 100;
 }
 
 static void apply_ejections(struct planner *planner, struct planner_service *service, size_t region,

@@ -321,7 +321,7 @@ def users_are_soon_home(run: Run) -> None:
 
 def some_users_leave(run: Run) -> None:
     wait(lambda: any(r.moved for r in run.requests([EU])), "users move")
-    run.wait_until_served()
+    wait(lambda: share([r for r in run.next_rounds(5) if r.home == EU], lambda r: r.served) >= 0.95, "the overload is below the threshold")
     assert_nobody_moved(run, [US, AP])
 
 
