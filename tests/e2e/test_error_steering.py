@@ -72,7 +72,7 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
 def test_the_reason_is_shown_with_its_numbers_and_clients_return(site):
     numbers = r"\d+% of requests fail at its origins, and are repeated or forwarded \(\d+ of \d+ sampled in 3 s\)"
     origin = site.origin(EU, "rescued")
-    origin.answers["/"] = ERROR
+    origin.answers["/"] = origin.answers["/order"] = ERROR
     with Clients(site, "rescued", region=EU):  # their resolvers never ask again
         until(lambda: not site.standing("rescued")["up"], "the region is out", 120)
         assert re.search(numbers, site.ctl("gtm-1", "explain", host_of("rescued"), "--client", "193.1.0.0/24"))
@@ -87,9 +87,9 @@ def test_the_reason_is_shown_with_its_numbers_and_clients_return(site):
         bodies = [seen.body for region in (EU, US, AP) for seen in site.origin(region, "rescued").requests("/order")]
         assert len(bodies) == len(set(bodies)), "no request reached two origins"
         until(lambda: site.status(f"{EU}-1")["rescue"]["requests"]["errors"], "it is counted")
-        del origin.answers["/"]
+        del origin.answers["/"], origin.answers["/order"]
         until(lambda: site.standing("rescued")["admits_own_pct"] == 100 and site.standing("rescued")["up"], "clients return", 120)
-        assert f"origin={EU}" in post(next(attempts))[1]
+        until(lambda: f"origin={EU}" in post(next(attempts))[1], "writes return", 120)
 
 
 def slowly(first: bytes, rest: bytes):

@@ -31,7 +31,7 @@ def six(tmp_path_factory):
         edge.config |= {"workers": 2, "access_log": {"file": "access.log"}}
         edge.config["services"][0]["request_headers"] = {"set": {"X-Edge": "$node in $region", "X-Name": name}}
         edge.config["services"][0]["routes"] = [
-            {"path": {"prefix": "/"}, "proxy": pool, "cache": site.cache},
+            {"path": {"prefix": "/"}, "proxy": {"pool": pool, "repeat": False}, "cache": site.cache},
             {"path": {"prefix": "/shield/"}, "proxy": pool, "cache": {"store": "main", "shield": "us-east", "lock_timeout": "20s"}}]
     try:
         site.start().shares()

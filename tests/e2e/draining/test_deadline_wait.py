@@ -172,14 +172,14 @@ def test_an_edge_that_sees_only_its_region(tmp_path):
 
 
 def test_wait_does_not_return_while_dns_fails_open(site):
-    site.ctl(GTM, "drain", "region", "us-east", "--ramp", "0s")
+    site.ctl(GTM, "drain", "edge", "us-east-1")
     try:
         for what in "edge", "region":
             until(lambda: f"the time limit is reached, and DNS fails open for {WWW}"
                   in site.drain(what, "--wait", "--timeout", "2s", status=1), "the wait names the cause")
     finally:
         site.undrain("edge"), site.undrain("region")
-        site.ctl(GTM, "undrain", "region", "us-east", "--ramp", "0s")
+        site.ctl(GTM, "undrain", "edge", "us-east-1")
 
 
 def test_wait_sees_fail_open_beside_an_edge_of_other_services(tmp_path):

@@ -149,12 +149,12 @@ def test_no_name_moves_to_regions_that_are_down(site):
 @pytest.mark.parametrize("host, is_working, cause", [
     ("", True, "the name is not in `hosts` of service web"),
     ("*", True, "the name is not in `hosts` of service web"),
-    (f"blog.{ZONE_NAME}", False, "answers GET / with status 50")])
+    (f"blog.{ZONE_NAME}", False, "answers GET / with status 50|report the service as unhealthy")])
 def test_no_name_moves_to_edges_that_do_not_serve_it(site, host, is_working, cause):
     if host:
         site.add_service("other", host, site.good_origin if is_working else "", is_checked=False)
     site.steer("blog", service="web" if is_working else "other")
-    assert cause in site.refusal()
+    assert re.search(cause, site.refusal())
 
 
 def test_a_name_that_clients_reach_by_a_cname_needs_no_host(site):

@@ -125,7 +125,7 @@ class Origin:
     async def _serve(self, stream) -> bool:
         try:
             request = Message(await stream.head())
-            if request.headers[":path"] == "/allow":  # forward_auth
+            if request.headers[":path"] == "/allow" or "x-exchange" not in request.headers:  # forward_auth, or a passive check
                 stream.send_head({":status": "204"}, end=True)
             else:
                 await self._answer(stream, self.exchanges[int(request.headers["x-exchange"])], request)
