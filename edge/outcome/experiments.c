@@ -395,7 +395,7 @@ static struct experiment *find_of_sample(struct experiments *all,
 /* A scanner's kinds give way to any other. */
 static float worth_of(const struct experiment *one)
 {
-	return one->here.n_failed / (one->is_stray ? HERE_MEMORY : 1);
+	return one->is_stray ? one->here.n_failed / HERE_MEMORY : one->here.n_failed;
 }
 
 /* It replaces the one with the fewest failures. NULL: all have an order that is needed. */

@@ -284,6 +284,23 @@ static void add_forwarded(struct outcome_window *window, const struct outcome_sa
 
 /* ---- adding a sample ---- */
 
+/* `is_counted`: the request's stall has been a sample of its own. */
+static void add_judged(struct outcome_window *window, const struct outcome_sample *sample,
+		       struct window_sample judged, bool is_counted)
+{
+	bool is_stall = sample->result == OUTCOME_STALLED;
+	bool is_pending = awaits_its_end(window, sample);
+
+	if (!is_counted || is_pending)
+		add_to_impact(window, &judged, sample->weight,
+			      (judged.is_ignored && !sample->is_unsteered) ||
+				      (is_pending && is_stall));
+	if (sample->is_unsteered)
+		judged.failure = N_FAILURE_KINDS;
+	if (is_pending ? !is_stall : !is_counted)
+		add_to_report(window, &judged, sample->is_unsteered ? 0 : sample->weight);
+}
+
 static void outcome_window_add(struct outcome_windows *windows, struct outcome_window *window,
 			       const struct outcome_sample *sample)
 {
@@ -331,16 +348,7 @@ static void outcome_window_add(struct outcome_windows *windows, struct outcome_w
 		suspects_add(&window->suspects, sample->network, failed, second);
 	if (judged.failure == FAILURE_REFUSED && judged.is_ignored)
 		return;
-	bool is_pending = awaits_its_end(window, sample);
-
-	if (!is_counted || is_pending)
-		add_to_impact(window, &judged, sample->weight,
-			      (judged.is_ignored && !sample->is_unsteered) ||
-				      (is_pending && is_stall));
-	if (sample->is_unsteered)
-		judged.failure = N_FAILURE_KINDS;
-	if (is_pending ? !is_stall : !is_counted)
-		add_to_report(window, &judged, sample->is_unsteered ? 0 : sample->weight);
+	add_judged(window, sample, judged, is_counted);
 }
 
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
