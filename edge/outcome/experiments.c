@@ -51,7 +51,7 @@ static float tolerated_share(const struct experiments *all, const struct experim
 static bool clients_fail(const struct experiments *all, const struct experiment *one)
 {
 	return one->score >
-	       (is_service(all, one) || !one->is_certain ? SERVICE_FAILURES : KIND_FAILURES);
+	       (float)(is_service(all, one) || !one->is_certain ? SERVICE_FAILURES : KIND_FAILURES);
 }
 
 static bool mostly_fails(const struct experiments *all, const struct experiment *one)

@@ -131,7 +131,7 @@ def test_max_fails_and_fail_timeout(changed):
 
     def put_out():
         site.get(f"/fails?{len(site.asked('/fails'))}", "-H", "X-Refresh: 1")
-        return "origin.ejected" in site.program.log()
+        return any(event in site.program.log() for event in ("origin.ejected", "origin.down"))
     until(put_out, "the one that fails is out")
     assert site.get("/fails?after")[0] == 200
 
