@@ -177,6 +177,12 @@ struct pool_view {
 	bool works; /* one of its servers works */
 };
 
+/* `max_fails` counts the requests that fail, so those must reach an origin until it is down. */
+static bool passive_fault_applies(const struct pool_conf *pool, const struct passive_health *health)
+{
+	return health->is_down || (health->fault != ORIGIN_NO_FAULT && !pool->max_fails);
+}
+
 static int fill_origin_info(const struct pool_view *to, struct origin_info *info,
 			    const struct watched_server *server, const struct endpoint *endpoint)
 {
@@ -200,7 +206,8 @@ static int fill_origin_info(const struct pool_view *to, struct origin_info *info
 		.reason = origin_view_strdup(to->view, health.down_reason),
 		.stats = origin_stats_get(setup->stats, endpoint->id, loop_now(setup->loop)),
 	};
-	if (info->stats && endpoint->passive && info->stats->passive.fault != ORIGIN_NO_FAULT) {
+	if (info->stats && endpoint->passive &&
+	    passive_fault_applies(server->pool->conf, &info->stats->passive)) {
 		info->fault = info->stats->passive.fault;
 		info->state = info->stats->passive.is_down ? ORIGIN_DOWN : ORIGIN_UNKNOWN;
 		info->reason = origin_view_strdup(to->view, info->stats->passive.reason);

@@ -31,7 +31,11 @@ CHANGED_IN_0_5_0 = {
            "services.routes.hide_server": ("false", ""),
            "services.routes.rewrite.redirects": ("true", "")},
     GTM: {"dns.zones.steer.probe.(value)": ("true", ""),
+          "dns.zones.steer.probe.vantage_points": ("5", "3"),
+          "dns.zones.steer.endpoints.(value).probe.vantage_points": ("5", "3"),
           "dns.zones.steer.endpoints.(value).probe.(value)": ("true", "")}}
+# Likewise, where only the description has the default.
+DESCRIBED_IN_0_5_0 = {"pools.retry.on", "dns.zones.steer.probe.statuses", "dns.zones.steer.endpoints.(value).probe.statuses"}
 WIDENED_IN_0_5_0 = ["purge.strict"]  # a duration or a boolean
 
 
@@ -155,7 +159,7 @@ def test_only_the_defaults_in_the_upgrade_notes_have_changed(program):
     assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
     changed = {path: pair for path, pair in CHANGED_IN_0_5_0.get(program, {}).items() if path in parse(released)}
     assert changed_defaults(released, current) == changed
-    assert changed_defaults(released, current, described_default).keys() <= changed.keys()
+    assert changed_defaults(released, current, described_default).keys() <= changed.keys() | DESCRIBED_IN_0_5_0
 
 
 @pytest.mark.parametrize("new, expected", [

@@ -131,7 +131,7 @@ def test_max_fails_and_fail_timeout(changed):
 
     def put_out():
         site.get(f"/fails?{len(site.asked('/fails'))}", "-H", "X-Refresh: 1")
-        return any(event in site.program.log() for event in ("origin.ejected", "origin.down"))
+        return "origin.ejected" in site.program.log()
     until(put_out, "the one that fails is out")
     assert site.get("/fails?after")[0] == 200
 
