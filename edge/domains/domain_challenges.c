@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * domain_challenges: the HTTP-01 answers for customer domains. The edge that orders sends them to
- * the others that may order. A large region's local members ask their gateways when the CA arrives.
+ * the others that may order. An edge that it may have left out asks them when the CA arrives: a
+ * large region's local member, or a process that has started since.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 #include "edge/acme/order_queue.h"
 #include "edge/domains/domains_priv.h"
 
-enum { MAX_CHALLENGES = 4096, KEEP_MS = 5 * 60000, LOOKUPS_PER_S = 100, LOOKUP_BURST = 500 };
+enum { MAX_CHALLENGES = 4096, KEEP_MS = 5 * 60000 };
 
 struct kept_challenge {
 	char host[ACME_HOST_TEXT], answer[ACME_ANSWER_TEXT];
@@ -97,7 +98,7 @@ void domain_challenges_expire(struct domains *all)
 	domain_challenge_set(all, "", "");
 }
 
-/* ---- at a local member ---- */
+/* ---- at an edge that was left out ---- */
 
 static void on_challenge_lookup_end(void *arg)
 {
@@ -108,7 +109,7 @@ static void on_challenge_lookup_end(void *arg)
 	free(pending);
 }
 
-static bool on_gateway_reply(const struct round_reply *reply, void *arg)
+static bool on_challenge_lookup_reply(const struct round_reply *reply, void *arg)
 {
 	const struct challenge_lookup *pending = arg;
 	struct span body = reply->body;
@@ -116,6 +117,9 @@ static bool on_gateway_reply(const struct round_reply *reply, void *arg)
 	const char *answer = json_string_value(json_object_get(head, "answer"));
 
 	if (!answer || !acme_is_answer(answer))
+		return false;
+	/* The answer yields a certificate. */
+	if (!domain_member_may_order(pending->all, reply->member, pending->lookup->name))
 		return false;
 	domain_challenge_set(pending->all, pending->lookup->name, answer);
 	return true;
@@ -131,12 +135,12 @@ static bool challenge_lookup_start(struct domains *all, struct host_lookup *look
 	if (!pending)
 		return false;
 	*pending = (struct challenge_lookup){ .all = all, .lookup = lookup };
-	pending->round =
-		domain_round_start(all, &(struct round_setup){ .route = DOMAIN_CHALLENGE_ROUTE,
-							       .head = buf_span(&head),
-							       .on_reply = on_gateway_reply,
-							       .on_end = on_challenge_lookup_end,
-							       .arg = pending });
+	pending->round = domain_round_start(
+		all, &(struct round_setup){ .route = DOMAIN_CHALLENGE_ROUTE,
+					    .head = buf_span(&head),
+					    .on_reply = on_challenge_lookup_reply,
+					    .on_end = on_challenge_lookup_end,
+					    .arg = pending });
 	if (!pending->round) {
 		free(pending);
 		return false;
@@ -145,13 +149,23 @@ static bool challenge_lookup_start(struct domains *all, struct host_lookup *look
 	return true;
 }
 
+/* Anybody can cause a lookup, so the rate is lower where it goes to every edge. */
+static bool challenge_lookup_is_allowed(struct domains *all)
+{
+	static const struct gcra_rate to_gateways = { MS_PER_S * NS_PER_MS / 100, 500 };
+	static const struct gcra_rate to_all = { MS_PER_S * NS_PER_MS / 10, 50 };
+	const mono_t now = domains_now(all);
+
+	if (domains_is_local(all))
+		return gcra_take(&to_gateways, now, &all->challenges_full_at_ns).passes;
+	if (mono_diff_ms(now, all->challenges_since) < KEEP_MS)
+		return gcra_take(&to_all, now, &all->challenges_full_at_ns).passes;
+	return false;
+}
+
 void domain_challenge_look_up(struct domains *all, struct host_lookup *lookup)
 {
-	static const struct gcra_rate rate = { MS_PER_S * NS_PER_MS / LOOKUPS_PER_S, LOOKUP_BURST };
-
-	if (!domains_is_local(all) ||
-	    !gcra_take(&rate, domains_now(all), &all->challenges_full_at_ns).passes ||
-	    !challenge_lookup_start(all, lookup))
+	if (!challenge_lookup_is_allowed(all) || !challenge_lookup_start(all, lookup))
 		host_lookup_reply(lookup, NULL);
 }
 
@@ -172,6 +186,7 @@ void domain_challenges_init(struct domains *all)
 	all->self_test_token =
 		cluster ? hash_fixed(span_of(cluster_ca_public(cluster), CRYPTO_KEY_BYTES), 0)
 			: rng_u64(&acme_manager_queue(all->mgr)->rng);
+	all->challenges_since = domains_now(all);
 	buf_init(&all->challenges, MAX_CHALLENGES * sizeof(struct kept_challenge));
 	buf_init(&all->published, SIZE_MAX);
 	(void)domain_self_test_answer(all, &self, all->self_test);

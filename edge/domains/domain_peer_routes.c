@@ -84,10 +84,10 @@ static bool peer_require_ca(struct admin_request *request, const struct peer_req
 }
 
 /* The service at this edge that has the domain, or NULL. */
-static const char *peer_host_owner(const struct peer_request *peer)
+static const char *host_owner(const struct domains *all, const char *host)
 {
-	const struct service_map *map = peer->all->env->config->services;
-	const uint32_t owner = domain_index_owner(peer->all->index, domain_key(peer->host));
+	const struct service_map *map = all->env->config->services;
+	const uint32_t owner = domain_index_owner(all->index, domain_key(host));
 	const struct service *service;
 
 	for (size_t i = 0; (service = service_with_customers_at(map, i)); i++) {
@@ -97,10 +97,28 @@ static const char *peer_host_owner(const struct peer_request *peer)
 	return NULL;
 }
 
+bool domain_member_may_order(const struct domains *all, const char *name, const char *host)
+{
+	const struct view_member *member = member_named(all->env->daemon->view, name);
+	const char *owner = host_owner(all, host);
+	const struct service *service;
+
+	if (!member)
+		return false;
+	if (owner)
+		return member_serves(member, owner);
+	for (size_t i = 0; (service = service_with_customers_at(all->env->config->services, i));
+	     i++) {
+		if (member_serves(member, service->conf->name))
+			return true;
+	}
+	return false;
+}
+
 /* An edge that does not serve a domain's service lacks its record, and may think it is free. */
 static bool peer_require_claim(struct admin_request *request, const struct peer_request *peer)
 {
-	const char *owner = peer_host_owner(peer);
+	const char *owner = host_owner(peer->all, peer->host);
 	const bool may_claim = !owner || member_serves(peer->member, owner);
 
 	if (!may_claim)
@@ -170,7 +188,8 @@ static void on_status_route(struct admin_request *request, void *arg)
 		return;
 	/* The caller may have asked another service first. It then learns which one has the name.
 	 */
-	const bool is_outsider = !domains_service(peer.all, peer.service) && peer_host_owner(&peer);
+	const bool is_outsider =
+		!domains_service(peer.all, peer.service) && host_owner(peer.all, peer.host);
 	const bool claims = flag_at(peer.head, "claims");
 	if (is_outsider ? !peer_require_member(request, &peer)
 			: !peer_require_service(request, &peer))
@@ -208,7 +227,7 @@ static void on_status_route(struct admin_request *request, void *arg)
 	store_job_submit(job);
 }
 
-/* With an answer, the caller orders. Without, it is a local member that the CA has reached. */
+/* With an answer, the caller orders. Without, the CA has reached the caller. */
 static void on_challenge_route(struct admin_request *request, void *arg)
 {
 	CLEANUP(peer_request_fini) struct peer_request peer = { .head = NULL };

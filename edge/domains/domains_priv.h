@@ -103,6 +103,7 @@ struct domains {
 	LIST_HEAD(, domain_trial) trials; /* one for each service */
 
 	struct buf challenges, published; /* arrays: domain_challenges.c */
+	mono_t challenges_since;          /* it has missed those that were sent earlier */
 	uint64_t self_test_token;         /* the same on every edge */
 	char self_test[ACME_ANSWER_TEXT]; /* this edge's answer to it */
 	LIST_HEAD(, challenge_lookup) challenge_lookups;
@@ -262,6 +263,11 @@ void domain_round_cancel(struct domain_round *round); /* accepts NULL */
 struct domain_round *domain_round_push(struct domains *all, const struct store_job *job,
 				       bool ends_order, void (*on_end)(void *arg), void *arg);
 bool member_serves(const struct view_member *member, const char *service);
+
+/* ---- domain_peer_routes.c ---- */
+
+/* Whether that edge serves the host's service, or for a new host one of those with customers. */
+bool domain_member_may_order(const struct domains *all, const char *name, const char *host);
 
 /* ---- domain_sync.c ---- */
 

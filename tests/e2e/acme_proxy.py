@@ -59,6 +59,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         payload = json.loads(body)["payload"] if body else ""
         payload = json.loads(base64.urlsafe_b64decode(payload + "==")) if payload else None
         ca.requests.append((self.path, payload))
+        if payload == {}:
+            ca.before_validation()
         if payload and "identifiers" in payload:
             ca.accounts.append(json.loads(base64.urlsafe_b64decode(json.loads(body)["protected"] + "=="))["kid"])
             ca.on_order(payload["identifiers"][0]["value"], self.client_address[0])
@@ -134,6 +136,9 @@ class ProxiedCa:
 
     def on_order(self, name: str, client: str) -> None:
         """For a subclass. `client` is an IP address."""
+
+    def before_validation(self) -> None:
+        """For a test to replace."""
 
     def payloads(self, key: str) -> list[dict]:
         return [payload for _, payload in self.requests if payload and key in payload]

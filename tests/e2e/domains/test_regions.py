@@ -84,6 +84,20 @@ def test_the_loss_of_the_region_that_ordered_and_a_restart_of_all_cause_no_order
     assert [site.serial(edge, name) for edge in site.serving] == [serial] * 3 and site.orders(name) == 1
 
 
+def test_an_edge_that_restarts_during_an_order_answers_the_challenge(site, monkeypatch):
+    first, _, third = site.serving
+    name = site.customer("restarted.example.org", third)
+
+    def restart() -> None:
+        monkeypatch.undo()
+        third.kill()
+        third.start()
+
+    monkeypatch.setattr(site.ca, "before_validation", restart)
+    assert site.serial(first, name) and site.orders(name) == 1
+    site.settle(120)
+
+
 def test_a_removal_reaches_every_edge_even_one_that_was_down(site):
     first, second, third = site.serving
     name = site.customer("removed.example.org", third)
