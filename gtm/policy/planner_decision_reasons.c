@@ -13,6 +13,7 @@ static const char taken_out[] = "taken out by an operator override or drain";
 static const char forced_up[] = "forced up by an operator override";
 static const char limited[] = "limited by an operator override or drain";
 static const char spillover[] = "spillover: it is or recently was near its capacity";
+static const char learned_spillover[] = "spillover: its requests failed when its load rose";
 
 static void free_decision(struct snapshot *snapshot)
 {
@@ -80,7 +81,7 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 	    admits.own_permille >= ALL_PERMILLE - site->error_status.shed_permille)
 		return requests_fail;
 	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
-		return spillover;
+		return site->error_status.has_learned_capacity ? learned_spillover : spillover;
 	if (admits.rest == site->override.permille)
 		return limited;
 	return "slow start after failback";
@@ -120,7 +121,8 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	status->why_limited = limit_reason(site, status->admits);
 	status->why_is_override = status->why == taken_out || status->why == forced_up;
 	status->limit_is_override = status->why_limited == limited;
-	status->limit_is_spillover = status->why_limited == spillover;
+	status->limit_is_spillover =
+		status->why_limited == spillover || status->why_limited == learned_spillover;
 	memcpy(&status->errors, &site->error_status, sizeof(status->errors));
 	status->is_error_limited =
 		status->why == requests_fail || status->why_limited == requests_fail;

@@ -377,6 +377,7 @@ static void the_status_shows_that_the_other_regions_are_full(void **state)
 		pass(w, 1);
 	assert_non_null(strstr(error_status_text(status(w, DUBLIN), text), "under more load"));
 	assert_true(status(w, PARIS)->has_learned_capacity);
+	assert_non_null(strstr(bridge_standing(w->bridge, PARIS)->why_limited, "requests failed"));
 }
 
 /* Dublin is drained, and its clients go to Paris. Unless `has_third`, they have no other region. */
