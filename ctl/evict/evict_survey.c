@@ -4,8 +4,8 @@
  */
 #include <time.h>
 
-#include "core/base/json_base64.h"
 #include "ctl/evict/evict.h"
+#include "ctl/lib/eviction_sync.h"
 
 enum { POLL_MS = 100 };
 
@@ -116,22 +116,11 @@ int evict_read_members(struct evict *evict)
 	return result;
 }
 
-static int merge_answered_lists(const struct evict *evict, const json_t *answer,
-				struct evictions *lists)
-{
-	CLEANUP(buf_fini) struct buf bytes;
-
-	buf_init(&bytes, API_MAX_BYTES);
-	return json_base64_read(answer, "lists", &bytes)
-		       ? evictions_merge(lists, evict->ca, buf_span(&bytes))
-		       : EVICTIONS_KNOWN;
-}
-
 bool evict_is_synced(const struct evict *evict, const json_t *answer)
 {
 	struct evictions theirs = { .n = 0 };
 
-	(void)merge_answered_lists(evict, answer, &theirs);
+	(void)eviction_merge_answer(&theirs, evict->ca, answer);
 	return evict->lists.len == 0 ||
 	       evictions_merge(&theirs, evict->ca, evictions_bytes(&evict->lists)) ==
 		       EVICTIONS_KNOWN;
@@ -223,7 +212,7 @@ int evict_survey(struct evict *evict)
 			continue;
 		CLEANUP(json_drop) json_t *state = evict_get(evict, member, "/evictions");
 		json_array_append(sources, member);
-		if (merge_answered_lists(evict, state, &evict->lists) == EVICTIONS_INVALID &&
+		if (eviction_merge_answer(&evict->lists, evict->ca, state) == EVICTIONS_INVALID &&
 		    !evict_at(evict, member))
 			return command_fail(evict->ctl, COMMAND_FAILED,
 					    "the cluster's eviction list is not signed by the key "

@@ -7,26 +7,21 @@
 
 #include <libgen.h>
 
-#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/identity.h"
+#include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/json_base64.h"
 #include "core/base/small_file.h"
 
-static bool fetch_member_lists(const struct api_endpoint *endpoint, const struct verify_key *ca,
-			       struct evictions *lists)
+int eviction_merge_answer(struct evictions *lists, const struct verify_key *ca,
+			  const json_t *answer)
 {
 	CLEANUP(buf_fini) struct buf bytes;
-	struct api_response answer;
 
 	buf_init(&bytes, API_MAX_BYTES);
-	api_send(endpoint, &(struct api_request){ .path = "/evictions" }, &answer);
-	CLEANUP(json_drop) json_t *json = answer.json;
-
-	if (answer.r < 0)
-		return false;
-	return !json_base64_read(json, "lists", &bytes) ||
-	       evictions_merge(lists, ca, buf_span(&bytes)) == EVICTIONS_CHANGED;
+	if (!json_base64_read(answer, "lists", &bytes))
+		return EVICTIONS_KNOWN;
+	return err_pass(evictions_merge(lists, ca, buf_span(&bytes)));
 }
 
 static void send_own_lists(struct ctl *ctl, const struct api_endpoint *endpoint,
@@ -50,8 +45,15 @@ static void exchange_lists(struct ctl *ctl, const struct api_endpoint *endpoint,
 {
 	struct evictions theirs = { .n = 0 };
 	bool may_send = !endpoint->signer->cert.scopes[0];
+	struct api_response answer;
 
-	if (!fetch_member_lists(endpoint, ca, &theirs))
+	api_send(endpoint, &(struct api_request){ .path = "/evictions" }, &answer);
+	CLEANUP(json_drop) json_t *json = answer.json;
+
+	if (answer.r < 0)
+		return;
+	int outcome = eviction_merge_answer(&theirs, ca, json);
+	if (outcome != EVICTIONS_KNOWN && outcome != EVICTIONS_CHANGED)
 		return;
 	/* The directory may be read-only, as in a CI job, or shared with other users. */
 	if (theirs.len && evictions_merge(own, ca, evictions_bytes(&theirs)) == EVICTIONS_CHANGED)
