@@ -6,46 +6,78 @@
 
 #include <poll.h>
 
+#include "core/base/obj.h"
 #include "core/base/plain_text.h"
+#include "ctl/lib/drain_wait.h"
 
 enum { POLL_MS = 1000, GOSSIP_MS = 2000 /* until all GTMs know of a change */ };
 
-/* `path` reads the endpoint's state. The TTL counts from the last time that DNS failed open. */
-static int wait_for_endpoint(struct ctl *ctl, const char *path, int64_t timeout_ms)
+struct endpoint_wait {
+	struct ctl *ctl;
+	const char *path;         /* reads the endpoint's state */
+	json_t *members, *states; /* for drain_ask_gtm() */
+	int64_t ttl_s;            /* the longest */
+	char in_dns[384];         /* why DNS may still answer with the endpoint; "": it does not */
+};
+
+/* Returns the GTM's latest state of the endpoint, or NULL if it has never answered. */
+static const json_t *wait_ask_gtm(struct endpoint_wait *wait, const char *gtm)
+{
+	const struct api_request request = { .path = wait->path, .at = gtm };
+	const json_t *state =
+		json_object_get(drain_ask_gtm(wait->ctl, request, wait->states), "endpoint");
+
+	wait->ttl_s = MAX(wait->ttl_s, (int64_t)number_at(state, "ttl_s"));
+	if (json_object_get(state, "fails_open"))
+		snprintf(wait->in_dns, sizeof(wait->in_dns), "clients of %s %s",
+			 string_at(state, "fails_open"), string_at(state, "why"));
+	return state;
+}
+
+/* Returns false if the first GTM reports that the drain is not in force. */
+static bool wait_poll_gtms(struct endpoint_wait *wait)
+{
+	wait->in_dns[0] = '\0';
+	const json_t *first = wait_ask_gtm(wait, "@gtm");
+	const json_t *status =
+		drain_ask_gtm(wait->ctl, command_members_request("@gtm"), wait->members);
+
+	if (!status || !json_object_get(first, "drain")) {
+		snprintf(wait->in_dns, sizeof(wait->in_dns), "no GTM has confirmed the drain");
+		return !first || json_object_get(first, "drain");
+	}
+	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
+		const char *name = string_at(member, "name");
+
+		if (drain_needs_gtm(member) && !json_object_get(wait_ask_gtm(wait, name), "drain"))
+			snprintf(wait->in_dns, sizeof(wait->in_dns), DRAIN_UNCONFIRMED_TEXT, name);
+	}
+	return true;
+}
+
+/* The TTL counts from the last time that any GTM may have answered with the endpoint. */
+static int wait_for_endpoint(struct endpoint_wait *wait, int64_t timeout_ms)
 {
 	mono_t began_at = mono_read(), expires_at = MONO_NEVER;
 
 	for (mono_t now = began_at;; now = mono_read()) {
-		CLEANUP(json_drop)
-		json_t *root =
-			command_try_get(ctl, (struct api_request){ .path = path, .at = "@gtm" });
-		const json_t *state = json_object_get(root, "endpoint");
-		const char *name = json_string_value(json_object_get(state, "fails_open"));
-		bool is_drained = json_object_get(state, "drain");
-
-		if (state && !is_drained && mono_diff_ms(now, began_at) > GOSSIP_MS)
+		if (!wait_poll_gtms(wait) && mono_diff_ms(now, began_at) > GOSSIP_MS)
 			return command_fail(
-				ctl, COMMAND_FAILED,
+				wait->ctl, COMMAND_FAILED,
 				"the drain ended before cached DNS answers had expired");
-		if (name)
+		if (wait->in_dns[0])
 			expires_at = MONO_NEVER;
-		else if (is_drained && !mono_before(now, expires_at))
+		else if (expires_at.ns == MONO_NEVER.ns)
+			expires_at = mono_add_ms(mono_read(), wait->ttl_s * MS_PER_S + GOSSIP_MS);
+		if (!mono_before(now, expires_at))
 			return COMMAND_OK;
-		else if (is_drained)
-			expires_at = mono_min(
-				expires_at,
-				mono_add_ms(mono_read(),
-					    number_at(state, "ttl_s") * MS_PER_S + GOSSIP_MS));
-		if (mono_diff_ms(now, began_at) >= timeout_ms && name)
-			return command_fail(ctl, COMMAND_FAILED,
-					    "the time limit is reached, and clients of %s %s; the "
-					    "drain stays in force",
-					    name, string_at(state, "why"));
 		if (mono_diff_ms(now, began_at) >= timeout_ms)
-			return command_fail(ctl, COMMAND_FAILED,
-					    "the time limit is reached, and cached DNS answers may "
-					    "still bring clients; the drain stays in force");
-		(void)command_flush(ctl);
+			return command_fail(
+				wait->ctl, COMMAND_FAILED,
+				"the time limit is reached, and %s; the drain stays in force",
+				wait->in_dns[0] ? wait->in_dns
+						: "cached DNS answers may still bring clients");
+		(void)command_flush(wait->ctl);
 		(void)poll(NULL, 0, POLL_MS);
 	}
 }
@@ -97,7 +129,12 @@ int drain_endpoint(struct ctl *ctl, const char *endpoint, const struct override 
 		command_warn(ctl, "warning: clients of %s %s", string_at(state, "fails_open"),
 			     string_at(state, "why"));
 	if (wait_ms >= 0) {
-		status = wait_for_endpoint(ctl, buf_text(&path), wait_ms);
+		struct endpoint_wait wait = { ctl, buf_text(&path), .members = json_object(),
+					      .states = json_object() };
+
+		status = wait_for_endpoint(&wait, wait_ms);
+		json_decref(wait.members);
+		json_decref(wait.states);
 		json_object_set_new(root, "wait", json_pack("{s:b}", "done", status == COMMAND_OK));
 	}
 	if (ctl->as_json)

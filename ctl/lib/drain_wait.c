@@ -28,6 +28,7 @@ struct drain_wait {
 	const struct drain_target *target;
 	const char *region; /* also of a drained edge */
 	json_t *edges;      /* by name */
+	json_t *gtms;       /* for drain_ask_gtm() */
 	bool has_gtms;
 	int n_denials; /* consecutive answers that the drain is not in force */
 	int64_t ttl_s;
@@ -63,6 +64,20 @@ static bool is_drained_edge(const json_t *member, const char *region)
 {
 	return has_role(member, "edge") && has_text(member, "region", region) &&
 	       !has_text(member, "state", "left");
+}
+
+bool drain_needs_gtm(const json_t *member)
+{
+	return has_role(member, "gtm") && !has_text(member, "state", "left");
+}
+
+const json_t *drain_ask_gtm(struct ctl *ctl, struct api_request request, json_t *answers)
+{
+	json_t *answer = command_try_get(ctl, request);
+
+	if (answer)
+		json_object_set_new(answers, request.at, answer);
+	return json_object_get(answers, request.at);
 }
 
 /* ---- writes ---- */
@@ -208,6 +223,22 @@ static void wait_read_gtm(struct drain_wait *wait, const json_t *status)
 			 stranded);
 }
 
+/* Where no edge sees the traffic, only the GTMs can show that it has left. */
+static void wait_poll_each_gtm(struct drain_wait *wait, const json_t *status,
+			       struct api_request request)
+{
+	JSON_EACH (member, status_members(status)) {
+		if (!drain_needs_gtm(member))
+			continue;
+		request.at = string_at(member, "name");
+		const json_t *its = drain_ask_gtm(wait->ctl, request, wait->gtms);
+
+		if (wait_region_keeps_pct(wait, its) != 0 || wait_read_names(wait, its))
+			snprintf(wait->in_dns, sizeof(wait->in_dns), DRAIN_UNCONFIRMED_TEXT,
+				 request.at);
+	}
+}
+
 /* Any member may read a GTM's /status. Without an answer, the last one applies. */
 static void wait_poll_gtm(struct drain_wait *wait)
 {
@@ -222,15 +253,16 @@ static void wait_poll_gtm(struct drain_wait *wait)
 	path_add(&path, "service", wait->target->service);
 	if (!wait->target->region)
 		ctl->api.at = NULL; /* it names the edge */
-	CLEANUP(json_drop)
-	json_t *status =
-		command_try_get(ctl, (struct api_request){ .path = buf_text(&path) ?: "/status",
-							   .at = "@gtm",
-							   .timeout_ms = PROGRESS_MS,
-							   .is_paged = true });
+	const struct api_request request = { .path = buf_text(&path) ?: "/status",
+					     .at = "@gtm",
+					     .timeout_ms = PROGRESS_MS,
+					     .is_paged = true };
+	CLEANUP(json_drop) json_t *status = command_try_get(ctl, request);
 	ctl->api.at = at;
 	if (status)
 		wait_read_gtm(wait, status);
+	if (!wait->in_dns[0] && json_object_size(wait->edges) == 0)
+		wait_poll_each_gtm(wait, status, request);
 	if (wait->in_dns[0])
 		wait->expires_at = MONO_NEVER;
 	else if (wait->expires_at.ns == MONO_NEVER.ns)
@@ -455,7 +487,9 @@ int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeo
 		wait_list_edges(&wait, root);
 	else
 		wait.edges = json_pack("{s:{}}", string_at(root, "node"));
+	wait.gtms = json_object();
 	int status = wait_loop(&wait, timeout_ms, result);
+	json_decref(wait.gtms);
 	json_object_update_new(
 		result, json_pack("{s:b, s:o}", "done", status == COMMAND_OK, "edges", wait.edges));
 	if (wait.writes[0])

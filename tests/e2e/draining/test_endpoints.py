@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`drain endpoint` and `min_share` on a standalone GTM with a signed zone."""
+"""`drain endpoint` and `min_share` on a standalone GTM with a signed zone, and `--wait` in a cluster."""
 import json
 import signal
 import socket
@@ -7,6 +7,7 @@ import socket
 import dns.rdatatype
 import pytest
 
+from cluster import Cluster
 from name_server import NameServer
 from origin import Origin, plain
 from ports import free_port
@@ -116,6 +117,27 @@ def test_errors_the_last_endpoint_and_wait(site):
     site.ctl("drain", "region", "west")
     assert "west" in site.ctl("drain", "list")
     assert len(json.loads(site.ctl("drain", "list", "--json"))["endpoint_drains"]) == 2
+
+
+@pytest.mark.parametrize("target", [("endpoint", ONE), ("region", "east", "--ramp", "0s")])
+def test_wait_needs_every_gtm_where_no_edge_sees_the_traffic(tmp_path, target):
+    cluster = Cluster(tmp_path)
+    for gtm in map(cluster.add_gtm, ("gtm-1", "gtm-2")):
+        gtm.config["regions"] = [{"name": "east", "static_addresses": [ONE]}, {"name": "west", "static_addresses": [STANDBY]}]
+        gtm.config["dns"]["zones"][0]["steer"][0].update(policy="failover", ttl="1s")
+        gtm.config["steering"]["default_probe"] = False
+        gtm.write_config()
+    try:
+        cluster.start().settle()
+        gtm.signal(signal.SIGSTOP)
+        out = cluster.ctl("gtm-1", "drain", *target, "--wait", "--timeout", "8s", status=1)
+        assert "GTM gtm-2 has not confirmed the drain" in out
+        gtm.signal(signal.SIGCONT)
+        cluster.ctl("gtm-1", "drain", *target, "--wait")
+        assert "is drained" in cluster.ctl("gtm-2", "drain", "list")
+    finally:
+        gtm.signal(signal.SIGCONT)
+        cluster.stop()
 
 
 def test_the_limit_of_drains_is_named(site):

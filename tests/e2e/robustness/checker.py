@@ -270,12 +270,9 @@ def drains_apply(history):
 
 
 def drained_endpoints(history):
-    """Nothing excuses the GTM that confirmed the drain. Another has missed it only if a GTM was down or cut off."""
     for drain in history.of("drained_endpoint"):
         for event in history.succeeded("lookup", "direct_lookup"):
-            if drain.endpoint in event.values and drain.start < event.start and event.end < drain.end and (
-                    getattr(event, "gtm", "") == drain.gtm or
-                    all(fault.name in LOCAL_FAULTS for fault in _gtm_faults(history, drain.sent_at - RECOVERY_S, event.end))):
+            if drain.endpoint in event.values and drain.start < event.start and event.end < drain.end:
                 yield f"{event}\n    during {drain}"
 
 

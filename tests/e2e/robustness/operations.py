@@ -137,10 +137,6 @@ def drain_endpoint(site, rng) -> None:
     """With its only region drained too, the name fails open, and must still omit the endpoint."""
     endpoint, query = rng.choice(ENDPOINTS), dns.message.make_query(f"lb.{ZONE_NAME}", "A")
 
-    def attempt():
-        site.ctl(gtm := rng.choice(site.gtms), "drain", "endpoint", endpoint, "--wait")
-        return gtm
-
     def ask_each_gtm() -> None:
         for _ in range(3):
             time.sleep(0.8)
@@ -149,9 +145,8 @@ def drain_endpoint(site, rng) -> None:
                     event.values = values(dns.query.udp(query, gtm.address, 1))
 
     with site.locks["endpoint"]:
-        sent_at = site.history.now()
-        confirmed_by = retry(attempt, f"drain endpoint {endpoint}")
-        with site.history.record("drained_endpoint", endpoint=endpoint, sent_at=sent_at, gtm=confirmed_by.name):
+        _insist(site, rng, "drain", "endpoint", endpoint, "--wait")
+        with site.history.record("drained_endpoint", endpoint=endpoint):
             ask_each_gtm()
             with _drained(site, rng, "region", ENDPOINT_REGION, "--ramp", "0s"):
                 ask_each_gtm()
