@@ -48,6 +48,7 @@ static void go_back_to_held(struct repeat *repeat, enum outcome_repeat result)
 	repeat->held.fetch = NULL;
 	fetch_leave(TAKE(x->fetch));
 	rescue_out_give_up(x, result);
+	rescue_out_resume_first(x);
 	relay_resume(x, &held);
 }
 
@@ -194,7 +195,7 @@ void repeat_cancel(struct exchange *x)
 
 bool repeat_error(struct exchange *x, struct http_head *head, bool end, bool has_budget)
 {
-	if (x->is_rescued_out || !is_worth_a_repeat(x, head) || !repeat_of(x) ||
+	if (!is_worth_a_repeat(x, head) || !repeat_of(x) ||
 	    !rescue_out_repeat(x, head->status, has_budget))
 		return false;
 	begin_repeat(x->repeat, head, end);

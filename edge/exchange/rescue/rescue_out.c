@@ -29,6 +29,8 @@ struct rescue_out {
 	bool has_sought;   /* a target */
 	bool was_declined; /* by any target */
 	bool has_ended_repeat;
+	bool is_repeated;             /* the target has answered with an error */
+	struct rescue_out *first;     /* of a repeat: that attempt; NULL: it was at home */
 	const char *repeated_in;      /* the region in which a repeat has failed too; or NULL */
 	struct rescue_target *target; /* NULL: this region */
 	bool is_answered;             /* by the target */
@@ -196,9 +198,21 @@ void rescue_out_if_excess(struct exchange *x)
 
 /* ---- repeats ---- */
 
+/* For a drain or an excess, the target's origins stand in for this edge's own. */
+static bool is_first_attempt(const struct exchange *x)
+{
+	const struct rescue_out *rescue = x->rescue;
+
+	if (!x->is_rescued_out)
+		return !rescue || !rescue->has_sought;
+	if (!rescue || rescue->is_repeated)
+		return false;
+	return rescue->cause == RESCUE_OUT_DRAINED || rescue->cause == RESCUE_OUT_EXCESS;
+}
+
 static bool may_repeat(const struct exchange *x, bool has_budget)
 {
-	if (!exchange_can_repeat(x) || !x->ctx->outcomes || (x->rescue && x->rescue->has_sought))
+	if (!exchange_can_repeat(x) || !x->ctx->outcomes || !is_first_attempt(x))
 		return false;
 	if (!rescue_targets_may_repeat(x->config->rescue_targets, exchange_service_at(x)))
 		return false;
@@ -210,9 +224,38 @@ static bool may_repeat(const struct exchange *x, bool has_budget)
 	return !is_bound && (has_budget || outcome_allows_repeat(x));
 }
 
+static void return_to_first_target(struct exchange *x, struct rescue_out *first)
+{
+	x->rescue = first;
+	x->is_rescued_out = true;
+	x->is_experiment = false;
+}
+
+static bool repeat_at_next_target(struct exchange *x)
+{
+	struct rescue_out *first = TAKE(x->rescue);
+
+	first->is_repeated = true;
+	x->is_rescued_out = false;
+	if (rescue_out_begin(x, RESCUE_OUT_REPEAT)) {
+		x->rescue->first = first;
+		x->rescue->tried = first->tried;
+		x->rescue->was_tried_here = true;
+		try_next_target(x);
+	}
+	if (x->is_rescued_out)
+		return true;
+	return_to_first_target(x, first);
+	return false;
+}
+
 bool rescue_out_repeat(struct exchange *x, unsigned status, bool has_budget)
 {
-	if (!may_repeat(x, has_budget) || !rescue_out_begin(x, RESCUE_OUT_REPEAT))
+	if (!may_repeat(x, has_budget))
+		return false;
+	if (x->is_rescued_out)
+		return repeat_at_next_target(x);
+	if (!rescue_out_begin(x, RESCUE_OUT_REPEAT))
 		return false;
 	x->rescue->was_tried_here = true;
 	try_next_target(x);
@@ -252,6 +295,12 @@ void rescue_out_give_up(struct exchange *x, enum outcome_repeat result)
 {
 	end_repeat(x, result);
 	x->is_rescued_out = false;
+}
+
+void rescue_out_resume_first(struct exchange *x)
+{
+	if (x->rescue->first)
+		return_to_first_target(x, x->rescue->first);
 }
 
 /* ---- failures ---- */

@@ -28,14 +28,17 @@ bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool unt
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			 struct fetch_fallback *ret_detour);
 
-/* For repeat.h. The origin has answered with `status`, or is late (0). True: x->is_rescued_out is
- * set, and a fetch must follow. `has_budget`: the caller limits failed repeats itself. */
+/* For repeat.h. The first attempt has answered with `status`, or is late (0). True:
+ * x->is_rescued_out is set, and a fetch must follow. `has_budget`: the caller limits failed repeats
+ * itself. */
 bool rescue_out_repeat(struct exchange *x, unsigned status, bool has_budget);
 /* The response has begun, and the request for a further part of it has failed like this. */
 bool rescue_out_may_repeat_part(const struct exchange *x, enum close_reason reason);
 bool rescue_out_awaits_repeat(const struct exchange *x);
 /* Ends a repeat that is of no use. `result` counts unless it has ended already. */
 void rescue_out_give_up(struct exchange *x, enum outcome_repeat result);
+/* After that: the first attempt goes on, which may itself have been forwarded. */
+void rescue_out_resume_first(struct exchange *x);
 bool rescue_out_does_better(const struct exchange *x); /* its kind, in another region */
 
 /* For fetch_setup.detour. */

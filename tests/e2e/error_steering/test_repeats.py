@@ -32,7 +32,8 @@ SERVICES = {name: {} for name in [
     *(f"all-{fault}" for fault in FAULTS), "one-route", "head", "h2-500", "h2-reset", "h2-page", "not-implemented",
     "writes-500", "writes-reset", *(f"{other}-{page}" for other in OTHER_REGIONS for page in PAGES), "declined", "edge-hangs",
     "everywhere-100", "everywhere-30", "fenced", "fenced-in", "regional", "refused-403", "refused-429", "sticky", "leaves",
-    "abandoned", "reload", "upgrade", "impatient", "reset-hangs", "turns-fatal"]} | {
+    "abandoned", "reload", "upgrade", "impatient", "reset-hangs", "turns-fatal", "drained", "drained-edge",
+    *(f"drained-{other}" for other in OTHER_REGIONS)]} | {
     **{f"{cache}-{fault}": route(f"{cache}-{fault}", cache={"store": "main"} | CACHES[cache]) for cache, fault in CACHE_FAULTS},
     **{f"collapsed-{fault}": route(f"collapsed-{fault}", cache={"store": "main"}) for fault in ("500", "reset")},
     **{f"film-{fault}": route(f"film-{fault}", cache={"store": "main", "slice": "64KiB"}) for fault in ("500", "reset")},
@@ -71,6 +72,32 @@ def test_no_read_fails_when_all_fail_at_the_origins(site, fault):
     service = Service(site, f"all-{fault}")
     service.answer(FAULTS[fault])
     assert regions(service.send_many(f"/{page}/{n}" for n in range(20) for page in ("news", "cart", "help"))) == {US: 60}
+
+
+def drained_service(site, name: str) -> Service:
+    service = Service(site, name)
+    site.ctl("gtm-1", "drain", "service", name, "--region", EU, "--ramp", "0s")
+    until(lambda: service.send().region == US, "the drained region forwards")
+    return service
+
+
+def test_a_read_that_a_drained_region_has_forwarded_is_repeated(site):
+    service = drained_service(site, "drained")
+    service.answer(ERROR, US)
+    assert regions(service.send_many(f"/{n}" for n in range(20))) == {AP: 20}
+
+
+def test_so_is_one_that_a_drained_edge_has_passed_to_its_neighbour(site):
+    service = Service(site, "drained-edge")
+    site.ctl(EDGE, "drain", "edge")
+    try:
+        until(lambda: service.send() and ["/", "200", "done", f"drained:{EU}"] in service.log(), "the drained edge forwards")
+        service.answer(ERROR)
+        assert regions(service.send_many(f"/{n}" for n in range(20))) == {US: 20}
+    finally:
+        site.ctl(EDGE, "undrain", "edge")
+    service.repair()
+    until(lambda: service.send("/back") and ["/back", "200", "done", "-"] in service.log(), "the edge serves again")
 
 
 def test_only_the_route_that_fails_leaves(site):
@@ -252,7 +279,17 @@ def test_the_client_gets_its_own_origins_error_page(site, other):
         list(pool.map(check, PAGES))
 
 
-def test_so_it_does_from_an_http2_origin(site):
+@pytest.mark.parametrize("other", OTHER_REGIONS)
+def test_the_client_of_a_drained_region_gets_the_first_error_page(site, other):
+    service = drained_service(site, f"drained-{other}")
+    service.answer(reply("503 Maintenance", PAGES["large"][0], Retry_After="7", Set_Cookie="a=b"), US)
+    service.answer(OTHER_REGIONS[other], AP)
+    assert_gets_page(service, "large", "/page")
+    assert [sum("/page" in seen.line for seen in service.arrivals(region)) for region in (EU, US, AP)] == [0, 1, 1]
+    until(lambda: ["/page", "503", "done", f"drained:{US}"] in service.log(), "the access log has the first attempt")
+
+
+def test_the_client_gets_an_http2_origins_error_page(site):
     def answer(conn, stream) -> None:
         conn.say(conn.head_of(stream, (":status", "503"), ("retry-after", "7")), DataFrame(stream, b"sor"),
                  DataFrame(stream, b"ry", flags=["END_STREAM"]))

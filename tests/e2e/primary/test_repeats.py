@@ -129,6 +129,18 @@ def test_a_read_that_rescue_takes_to_a_replica_is_repeated(site):
     until(lambda: site.served_by("/x", EU) == HOME, "it serves again")
 
 
+def test_a_read_that_a_drain_takes_to_a_failing_primary_is_repeated(site):
+    site.origin(HOME).answers["/primary-bug"] = ERROR
+    site.ctl("gtm-1", "drain", "region", EAST, "--ramp", "0s")
+    try:
+        until(lambda: site.served_by("/x", US) == HOME, "the region forwards its reads")
+        assert site.served_by("/primary-bug", US) == FAR
+        assert attempts(site, "/primary-bug") == [1, 0, 1]
+    finally:
+        site.ctl("gtm-1", "undrain", "region", EAST)
+    until(lambda: site.served_by("/x", US) == EAST, "it serves again")
+
+
 def test_a_fault_everywhere_adds_little_load_and_starves_no_repeat(site):
     first = site.send(US, "GET", "/bug")
     assert (first.status, first.text) == (500, "error") and "Set-Cookie" not in first.headers
