@@ -250,7 +250,7 @@ static bool may_repeat_at_primary(const struct exchange *x)
 	       rescue_request_is_possible(x);
 }
 
-/* A response from another edge's cache fill may be any region's. */
+/* A shared cache passes an error on only within its region. */
 static bool is_from_primary(const struct exchange *x)
 {
 	const struct primary_route *route = primary_route_of(x);
@@ -259,7 +259,7 @@ static bool is_from_primary(const struct exchange *x)
 		return true;
 	if (x->is_rescued_out)
 		return route->target && rescue_out_detour(x)->pool == &route->target->pool;
-	return route->way == PRIMARY_WAY_HERE && !x->needs_peer;
+	return route->way == PRIMARY_WAY_HERE;
 }
 
 static struct repeat_keys repeat_keys_of(const struct exchange *x)

@@ -143,6 +143,8 @@ static bool on_relay_stuck(void *arg, enum close_reason reason, bool untouched,
 
 	if (x->is_local || !x->config->rescue_targets)
 		return false;
+	if (reason == REASON_READ_ONLY) /* it goes on as a write */
+		repeat_cancel(x);
 	if (primary_out_is_routed(x) || reason == REASON_READ_ONLY)
 		return primary_out_on_stuck(x, reason, untouched, ret_detour);
 	if (!rescue_out_on_stuck(x, reason, untouched, ret_detour))

@@ -15,7 +15,8 @@ void repeat_watch_trial(struct exchange *x);
 void repeat_watch(struct exchange *x);
 /* The request has stalled. It is repeated if its kind is known to do better elsewhere. */
 void repeat_on_stall(struct exchange *x);
-/* A stale copy has replaced x->fetch, which has failed. This one also works without rescue. */
+/* x->fetch has failed, and a stale copy or the primary takes over. This one also works without
+ * rescue. */
 void repeat_cancel(struct exchange *x);
 
 /* x->fetch has answered with `head`. True: it is set aside, and a repeat has begun, which can end

@@ -198,16 +198,18 @@ void rescue_out_if_excess(struct exchange *x)
 
 /* ---- repeats ---- */
 
-/* For a drain or an excess, the target's origins stand in for this edge's own. */
+/* If the local origins have not had the request, the target's stand in for them. */
 static bool is_first_attempt(const struct exchange *x)
 {
 	const struct rescue_out *rescue = x->rescue;
 
 	if (!x->is_rescued_out)
 		return !rescue || !rescue->has_sought;
-	if (!rescue || rescue->is_repeated)
+	if (!rescue || rescue->is_repeated || is_experiment(rescue))
 		return false;
-	return rescue->cause == RESCUE_OUT_DRAINED || rescue->cause == RESCUE_OUT_EXCESS;
+	if (fatal_request_suspicion(x))
+		return false;
+	return !rescue->was_tried_here || retry_was_unsent(rescue->local_failure);
 }
 
 static bool may_repeat(const struct exchange *x, bool has_budget)

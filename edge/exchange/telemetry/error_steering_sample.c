@@ -389,8 +389,12 @@ static void track_outcome(struct exchange *x, bool is_decisive)
 
 void outcome_on_origin(struct exchange *x)
 {
-	if (!x->needs_origin && !x->is_rescued_out)
+	if (x->needs_origin)
+		return;
+	if (!x->is_rescued_out)
 		track_outcome(x, false);
+	else if (!x->is_experiment && !x->primary)
+		(void)sampled_weight(x, OUTCOME_ORIGIN); /* it only earns budget for repeats */
 }
 
 void outcome_on_origin_failure(struct exchange *x)

@@ -32,7 +32,7 @@ SERVICES = {name: {} for name in [
     *(f"all-{fault}" for fault in FAULTS), "one-route", "head", "h2-500", "h2-reset", "h2-page", "not-implemented",
     "writes-500", "writes-reset", *(f"{other}-{page}" for other in OTHER_REGIONS for page in PAGES), "declined", "edge-hangs",
     "everywhere-100", "everywhere-30", "fenced", "fenced-in", "regional", "refused-403", "refused-429", "sticky", "leaves",
-    "abandoned", "reload", "upgrade", "impatient", "reset-hangs", "turns-fatal", "drained", "drained-edge",
+    "abandoned", "reload", "upgrade", "impatient", "reset-hangs", "turns-fatal", "drained", "drained-edge", "no-origin",
     *(f"drained-{other}" for other in OTHER_REGIONS)]} | {
     **{f"{cache}-{fault}": route(f"{cache}-{fault}", cache={"store": "main"} | CACHES[cache]) for cache, fault in CACHE_FAULTS},
     **{f"collapsed-{fault}": route(f"collapsed-{fault}", cache={"store": "main"}) for fault in ("500", "reset")},
@@ -84,7 +84,10 @@ def drained_service(site, name: str) -> Service:
 def test_a_read_that_a_drained_region_has_forwarded_is_repeated(site):
     service = drained_service(site, "drained")
     service.answer(ERROR, US)
-    assert regions(service.send_many(f"/{n}" for n in range(20))) == {AP: 20}
+    service.origins[AP].answers["/everywhere"] = ERROR
+    assert regions(service.send_many(["/everywhere"] * 10)) == {500: 10}
+    until(lambda: regions(service.send_many(f"/{n}" for n in range(20))) == {AP: 20}, "failed repeats are made up for")
+    until(lambda: ["/19", "200", "done", f"repeat:{AP}"] in service.log(), "the access log has the repeat")
 
 
 def test_so_is_one_that_a_drained_edge_has_passed_to_its_neighbour(site):
@@ -98,6 +101,13 @@ def test_so_is_one_that_a_drained_edge_has_passed_to_its_neighbour(site):
         site.ctl(EDGE, "undrain", "edge")
     service.repair()
     until(lambda: service.send("/back") and ["/back", "200", "done", "-"] in service.log(), "the edge serves again")
+
+
+def test_and_one_that_has_found_no_origin(site):
+    service = Service(site, "no-origin")
+    service.answer(ERROR, US)
+    service.origins[EU].stop()
+    assert service.send().region == AP
 
 
 def test_only_the_route_that_fails_leaves(site):

@@ -141,6 +141,14 @@ def test_a_read_that_a_drain_takes_to_a_failing_primary_is_repeated(site):
     until(lambda: site.served_by("/x", US) == EAST, "it serves again")
 
 
+def test_a_repeat_that_a_replica_refuses_returns_to_the_primary(site):
+    site.origin(HOME).answers["/refused"] = ERROR
+    for region in EAST, FAR:
+        site.origin(region).answers["/refused"] = plain("read-only", "503 Service Unavailable", Meridian_Read_Only="true")
+    assert site.send(EU, "GET", "/refused").status == 500
+    assert attempts(site, "/refused") in ([2, 1, 0], [2, 0, 1])
+
+
 def test_a_fault_everywhere_adds_little_load_and_starves_no_repeat(site):
     first = site.send(US, "GET", "/bug")
     assert (first.status, first.text) == (500, "error") and "Set-Cookie" not in first.headers
@@ -234,3 +242,19 @@ def test_a_waiting_error_gives_its_connection_to_other_requests(site, later):
     site.origin(EAST).answers["/large"] = plain(EAST)
     site.promote(EAST)
     assert waiting.result().text == EAST
+
+
+def test_a_failure_at_the_owner_in_the_primarys_region_is_repeated_in_another(tmp_path):
+    site = PrimarySite(tmp_path, {HOME: 2, EAST: 1})
+    site.origin(HOME).answers = ByDirectory(site.origin(HOME).answers | {"/shared": ERROR})
+    for edge in site.edges.values():
+        edge.config["stores"] = [{"name": "main"}]
+        edge.config["services"][0]["routes"] = [{"path": "/", "proxy": "app", "cache": {"store": "main", "share": "region"}}]
+    try:
+        site.start().settle().switch(HOME)
+        until(lambda: site.served_by(f"/warm/{time.monotonic()}", EU) and site.metric(EU, "meridian_edge_cache_peer_fills_total"),
+              "the edges share their caches")
+        until(lambda: site.status(EU)["rescue"]["services"][0]["targets"], "the edge has a rescue target")
+        assert {site.send(EU, "GET", f"/shared/{letter}").status for letter in "abcdefghijkl"} == {200}
+    finally:
+        site.stop()
