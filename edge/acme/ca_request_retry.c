@@ -22,6 +22,7 @@ enum {
 	MAX_RETRY_AFTER_S = 60,  /* a longer Retry-After fails the request */
 	MAX_DETAIL_BYTES = 2560, /* of an error; a link is at its end, so the middle is cut */
 	DETAIL_HEAD_BYTES = 160,
+	RECHECK_S = 30,
 };
 enum { HDR_NONCE, HDR_LOCATION, HDR_RETRY_AFTER };
 
@@ -53,10 +54,16 @@ struct acme_session {
 };
 
 static struct dependency ca_dependency; /* a process uses one CA */
+static mono_t ca_recheck_at;
 
 void acme_ca_clear_failure(void)
 {
 	dependency_clear(&ca_dependency);
+}
+
+bool acme_ca_needs_recheck(mono_t now)
+{
+	return ca_dependency.text && !mono_before(now, ca_recheck_at);
 }
 
 int acme_ca_new(struct loop *loop, struct acme_ca **ret_ca)
@@ -107,8 +114,11 @@ static const char *acme_phase_url(const struct acme_session *session)
 	return session->phase == PHASE_NONCE ? acme_session_url(session, "newNonce") : session->url;
 }
 
-static void acme_ca_report_failure(const struct acme_session *session, const char *why)
+static void acme_ca_report_failure(const struct acme_session *session, const char *why,
+				   int64_t retry_after_s)
 {
+	ca_recheck_at = mono_add_ms(loop_now(session->setup.loop),
+				    MAX(retry_after_s, (int64_t)RECHECK_S) * MS_PER_S);
 	dependency_fail(&ca_dependency,
 			"ACME CA %s fails, so certificates cannot be ordered or renewed: %s",
 			session->setup.conf->directory, why);
@@ -125,7 +135,7 @@ static void acme_request_fail(struct acme_session *session, const char *why,
 	reply.problem = problem;
 	reply.lacks_directory = !session->directory;
 	if (reply.lacks_directory)
-		acme_ca_report_failure(session, why);
+		acme_ca_report_failure(session, why, reply.retry_after_s);
 	url.text[strcspn(url.text, "?")] = '\0'; /* the CA's URLs may repeat the directory's key */
 	snprintf(problem, sizeof(problem), "%.2700s (at \"%.100s\")", why, url.text);
 	session->setup.fn(&reply, session->setup.arg);
@@ -151,7 +161,7 @@ static void handle_acme_error(struct acme_session *session,
 			 is_cut ? DETAIL_HEAD_BYTES : 0, detail, is_cut ? " ... " : "",
 			 is_cut ? detail + len - MAX_DETAIL_BYTES + DETAIL_HEAD_BYTES : detail);
 	if (reply->is_transient)
-		acme_ca_report_failure(session, why);
+		acme_ca_report_failure(session, why, reply->retry_after_s);
 	if ((reply->status == 429 || reply->status == 503) &&
 	    reply->retry_after_s <= MAX_RETRY_AFTER_S) /* the queue handles a longer one */
 		session->ca->held_until = mono_max(session->ca->held_until,

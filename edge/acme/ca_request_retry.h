@@ -49,6 +49,9 @@ int acme_session_new(const struct acme_session_setup *setup, struct acme_session
 void acme_session_free(struct acme_session *session); /* accepts NULL */
 /* Sessions list a failing CA as a dependency. Call this when it will not be asked again. */
 void acme_ca_clear_failure(void);
+/* Whether a new session should show if it still fails. The order that has failed may never be
+ * retried here, because another edge can complete it. */
+bool acme_ca_needs_recheck(mono_t now);
 /* Returns the directory's URL for a resource such as "newOrder". */
 const char *acme_session_url(const struct acme_session *session, const char *name);
 const json_t *acme_session_meta(const struct acme_session *session); /* may be NULL */

@@ -189,8 +189,10 @@ void manager_renewal_poll(struct acme_manager *mgr)
 		manager_renewal_stop(mgr);
 	if ((!mgr->certs && !mgr->domains_hash) || manager_is_local(mgr))
 		acme_ca_clear_failure();
+	if (mgr->polling.session || manager_is_local(mgr))
+		return;
 	/* Without memory, the next round tries again. */
-	if (!mgr->polling.session && !manager_is_local(mgr) && next_due_cert(mgr, mgr->certs))
+	if (acme_ca_needs_recheck(manager_now(mgr)) || next_due_cert(mgr, mgr->certs))
 		acme_session_new(&setup, &mgr->polling.session);
 }
 
