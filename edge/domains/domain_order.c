@@ -393,18 +393,31 @@ static bool is_of_other_service(const struct domain_order *order,
 	       domain_record_compare(record, &order->record) > 0;
 }
 
+/* Whether the application must be asked again before an order. */
+static bool voids_permission(const struct domain_order *order, const struct domain_record *record)
+{
+	if (!record->is_removed)
+		return is_of_other_service(order, record);
+	if ((order->domain->wishes & WISH_OF_OPERATOR) &&
+	    order->record.changed_ms > record->removed_ms)
+		return false; /* it has been added again */
+	return record->removed_ms > order->record.removed_ms;
+}
+
 static void on_order_merged(struct store_job *job)
 {
 	struct domain_order *order = job->arg;
 
 	order->job = NULL;
-	if (job->has_record && is_of_other_service(order, &job->record)) {
+	if (job->has_record && voids_permission(order, &job->record)) {
 		struct domain *domain = order->domain;
 
 		domain_order_stop(domain);
+		if (job->record.is_removed)
+			domain_apply_record(domain, &job->record, NULL);
 		if (job->r < 0) /* a check would not find the record */
 			domain_give_up(domain);
-		domain->has_changed = true; /* that service is asked first */
+		domain->has_changed = true;
 		domain_advance(domain);
 		return;
 	}

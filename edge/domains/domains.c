@@ -136,8 +136,7 @@ void domain_apply_record(struct domain *domain, const struct domain_record *reco
 	domain->retry_s = record_retry_s(domain->all, record);
 	if (record->removed_ms > domain->removed_ms) {
 		domain->removed_ms = record->removed_ms;
-		if (domain->host && domain->host->tls)
-			domain_revoke(domain);
+		domain_revoke(domain); /* the application may have allowed it before that */
 	}
 	struct customer_host *old = domain->host;
 	if (!old || !tls || !domain_has_certificate(record, domains_wall_s(domain->all)))

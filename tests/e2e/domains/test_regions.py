@@ -8,6 +8,7 @@ import socket
 
 import pytest
 
+from acme_proxy import problem
 from clients import curl
 from domain_site import ASK, DomainSite
 from origin import Origin, plain
@@ -113,6 +114,33 @@ def test_a_removal_reaches_every_edge_even_one_that_was_down(site):
     until(lambda: stored(third) == n_stored - 1, "the key is deleted at the third", 60)
     assert not site.serial(third, name)
     site.settle(120)
+
+
+def test_an_edge_that_was_allowed_a_name_before_its_removal_does_not_order_it(site):
+    first, _, third = site.serving
+    name = "allowed-once.example.org"
+    site.allowed.add(name)
+    assert curl(f"http://{site.http(third.name)}/", "-H", f"Host: {name}").status < 400
+    assert site.call(first, "POST", f"name={name}")[0] == 200
+    until(lambda: site.state(first, name).get("state") == "failing", "the name fails the DNS check")
+    site.allowed.remove(site.customer(name, first))
+    assert site.call(first, "DELETE", f"name={name}")[0] == 200
+    assert not site.serial(third, name) and not site.orders(name)
+
+
+def test_a_failure_of_the_ca_clears_without_a_further_order(site):
+    first, second, _ = site.serving
+    name = site.customer("second-try.example.org", second)
+
+    def is_listed() -> bool:
+        return "ACME CA" in site.ctl(first.name, "status")
+
+    site.ca.faults.append((name, False, problem(500, "serverInternal")))
+    site.call(first, "POST", f"name={name}")
+    until(is_listed, "the failure is listed", pause_s=0.05)
+    site.allowed.remove(name)
+    site.call(first, "DELETE", f"name={name}")
+    until(lambda: not is_listed(), "the CA is known to work", 60, 1)
 
 
 def test_an_edge_whose_application_is_down_serves_a_domain_from_another_region(site):
