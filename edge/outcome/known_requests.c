@@ -20,15 +20,15 @@ static uint32_t request_tag(uint64_t hash)
 	return (uint32_t)(hash >> 32) | 1;
 }
 
-static bool was_answered(const struct known_requests *known, uint64_t hash)
+static bool was_answered(const struct answered_set *set, uint64_t hash)
 {
-	return known->answered[hash % KNOWN_REQUEST_SLOTS] == request_tag(hash);
+	return set->tags[hash % KNOWN_REQUEST_SLOTS] == request_tag(hash);
 }
 
-static void set_answered(struct known_requests *known, uint64_t hash)
+static void set_answered(struct answered_set *set, uint64_t hash)
 {
-	if (!was_answered(known, hash))
-		known->answered[hash % KNOWN_REQUEST_SLOTS] = request_tag(hash);
+	if (!was_answered(set, hash))
+		set->tags[hash % KNOWN_REQUEST_SLOTS] = request_tag(hash);
 }
 
 static bool slot_is_of(uint64_t slot, uint64_t hash)
@@ -52,10 +52,19 @@ static int64_t block_ms(unsigned n_deaths)
 	return n_deaths < 2 ? 0 : (int64_t)FIRST_BLOCK_S * MS_PER_S << (n_deaths - 2);
 }
 
+enum novelty { NEW_KIND, NEW_REQUEST, KNOWN_REQUEST, N_NOVELTIES };
+
+static enum novelty novelty_of(const struct known_requests *known, struct request_marks marks)
+{
+	if (!was_answered(&known->kinds, marks.kind))
+		return NEW_KIND;
+	return was_answered(&known->requests, marks.request) ? KNOWN_REQUEST : NEW_REQUEST;
+}
+
 /* A request is judged by its kind until that has been answered. */
 static uint64_t judged_hash(const struct known_requests *known, struct request_marks marks)
 {
-	return was_answered(known, marks.kind) ? marks.request : marks.kind;
+	return was_answered(&known->kinds, marks.kind) ? marks.request : marks.kind;
 }
 
 void known_requests_acquit(struct known_requests *known, struct request_marks marks)
@@ -73,19 +82,22 @@ void known_requests_acquit(struct known_requests *known, struct request_marks ma
 
 void known_requests_add_answer(struct known_requests *known, struct request_marks marks)
 {
-	set_answered(known, marks.request);
-	set_answered(known, marks.kind);
+	set_answered(&known->requests, marks.request);
+	set_answered(&known->kinds, marks.kind);
 	known_requests_acquit(known, marks);
 }
 
 void known_requests_add_header(struct known_requests *known, uint64_t name, uint64_t value)
 {
-	set_answered(known, was_answered(known, value) ? name : value);
+	if (was_answered(&known->requests, value))
+		set_answered(&known->kinds, name);
+	else
+		set_answered(&known->requests, value);
 }
 
 bool known_requests_is_new_value(const struct known_requests *known, uint64_t name, uint64_t value)
 {
-	return was_answered(known, name) && !was_answered(known, value);
+	return was_answered(&known->kinds, name) && !was_answered(&known->requests, value);
 }
 
 void known_requests_add_harm(struct known_requests *known, struct request_marks marks,
@@ -117,18 +129,18 @@ void known_requests_add_harm(struct known_requests *known, struct request_marks 
 static enum suspicion own_suspicion(const struct known_requests *known, struct request_marks marks,
 				    mono_t now)
 {
-	uint64_t hash = judged_hash(known, marks);
-	const struct harm harm = harm_of(known, hash, now);
+	const struct harm harm = harm_of(known, judged_hash(known, marks), now);
+	const bool is_known = novelty_of(known, marks) == KNOWN_REQUEST;
 
 	if (!RULE(quarantine) || !harm.n_deaths)
 		return SUSPICION_NONE;
 	if (harm.n_deaths == 1)
-		return was_answered(known, hash) ? SUSPICION_BYSTANDER : SUSPICION_FATAL;
+		return is_known ? SUSPICION_BYSTANDER : SUSPICION_FATAL;
 	/* If nothing has been answered since, any request may kill, and none is to blame. */
 	if (!RULE(block_killers) || harm_of(known, marks.service, now).n_deaths)
 		return SUSPICION_FATAL;
 	/* Other clients send other bodies to that URL. */
-	if (marks.has_body && was_answered(known, hash))
+	if (marks.has_body && is_known)
 		return SUSPICION_FATAL;
 	return mono_diff_ms(now, harm.at) < block_ms(harm.n_deaths) ? SUSPICION_BLOCKED
 								    : SUSPICION_FATAL;
@@ -137,15 +149,6 @@ static enum suspicion own_suspicion(const struct known_requests *known, struct r
 /* ---- accusations ---- */
 
 /* An accusation of a new kind or request does not apply at an edge that has had an answer to it. */
-enum novelty { NEW_KIND, NEW_REQUEST, KNOWN_REQUEST, N_NOVELTIES };
-
-static enum novelty novelty_of(const struct known_requests *known, struct request_marks marks)
-{
-	if (!was_answered(known, marks.kind))
-		return NEW_KIND;
-	return was_answered(known, marks.request) ? KNOWN_REQUEST : NEW_REQUEST;
-}
-
 static uint64_t accusation_of(struct request_marks marks, enum novelty novelty)
 {
 	uint32_t subject = (uint32_t)(novelty == NEW_KIND ? marks.kind : marks.form);

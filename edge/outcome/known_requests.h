@@ -17,8 +17,14 @@ enum { KNOWN_REQUEST_SLOTS = 1 << 14, KNOWN_MAX_ACCUSATIONS = 64 };
  * alone, so that no request can be crafted to match another client's. This is its lowest bit: */
 enum { ACCUSED_ELSEWHERE = 1 }; /* in another region */
 
+struct answered_set {
+	_Atomic uint32_t tags[KNOWN_REQUEST_SLOTS];
+};
+
 struct known_requests { /* starts zeroed */
-	_Atomic uint32_t answered[KNOWN_REQUEST_SLOTS];
+	/* Requests and header values are often unique, and must not displace kinds and header
+	 * names. */
+	struct answered_set kinds, requests;
 	_Atomic uint64_t harms[KNOWN_REQUEST_SLOTS];
 	_Atomic int64_t harmed_until_ns, blocked_until_ns;
 	_Atomic uint64_t accusations[KNOWN_MAX_ACCUSATIONS]; /* by other edges */

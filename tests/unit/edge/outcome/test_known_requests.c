@@ -135,6 +135,23 @@ static void a_header_value_is_new_only_if_values_recur(void **state)
 	assert_false(known_requests_is_new_value(&known, name, HASH(SECOND)));
 }
 
+static void unique_requests_displace_no_kind_and_no_header_name(void **state)
+{
+	(void)state;
+	const uint64_t name = HASH(99), id_name = HASH(98);
+
+	known_requests_add_header(&known, name, HASH(FIRST));
+	known_requests_add_header(&known, name, HASH(FIRST));
+	known_requests_add_answer(&known, REQUEST(FIRST, SEARCH));
+	for (unsigned i = KNOWN_REQUEST_SLOTS; i < 2 * KNOWN_REQUEST_SLOTS; i++) {
+		known_requests_add_header(&known, id_name, HASH(i));
+		known_requests_add_answer(&known, REQUEST(i + KNOWN_REQUEST_SLOTS, EXPORT));
+	}
+	assert_true(known_requests_is_new_value(&known, name, HASH(THIRD)));
+	kill_at(REQUEST(SECOND, SEARCH), 0);
+	assert_suspicion(REQUEST(THIRD, SEARCH), 0, NONE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -149,6 +166,8 @@ int main(void)
 				       forget_all),
 		cmocka_unit_test_setup(copies_at_one_death_and_long_polls_count_once, forget_all),
 		cmocka_unit_test_setup(a_header_value_is_new_only_if_values_recur, forget_all),
+		cmocka_unit_test_setup(unique_requests_displace_no_kind_and_no_header_name,
+				       forget_all),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
