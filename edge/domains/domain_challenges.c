@@ -13,7 +13,7 @@
 #include "edge/acme/order_queue.h"
 #include "edge/domains/domains_priv.h"
 
-enum { MAX_CHALLENGES = 4096, KEEP_MS = 5 * 60000 };
+enum { MAX_CHALLENGES = 4096, KEEP_MS = 5 * 60000, JOINING_MS = 5000, ASK_AGAIN_MS = 250 };
 
 struct kept_challenge {
 	char host[ACME_HOST_TEXT], answer[ACME_ANSWER_TEXT];
@@ -24,7 +24,9 @@ struct challenge_lookup {
 	LIST_ENTRY(challenge_lookup) link;
 	struct domains *all;
 	struct host_lookup *lookup;
-	struct domain_round *round;
+	struct domain_round *round; /* NULL: it waits for the timer */
+	struct loop_timer timer;
+	bool is_answered;
 };
 
 static struct kept_challenge *kept_challenges(const struct domains *all, size_t *ret_n)
@@ -100,18 +102,34 @@ void domain_challenges_expire(struct domains *all)
 
 /* ---- at an edge that was left out ---- */
 
-static void on_challenge_lookup_end(void *arg)
+static void challenge_lookup_end(struct challenge_lookup *pending)
 {
-	struct challenge_lookup *pending = arg;
-
+	domain_round_cancel(pending->round);
+	loop_timer_stop(&pending->timer);
 	host_lookup_reply(pending->lookup, NULL);
 	LIST_REMOVE(pending, link);
 	free(pending);
 }
 
+/* The CA can arrive before gossip has found the edge that orders. */
+static void on_challenge_round_end(void *arg)
+{
+	struct challenge_lookup *pending = arg;
+	const struct domains *all = pending->all;
+	const mono_t now = domains_now(all);
+	const bool is_joining =
+		all->env->daemon->cluster && mono_diff_ms(now, all->challenges_since) < JOINING_MS;
+
+	pending->round = NULL;
+	if (is_joining && !pending->is_answered)
+		loop_timer_set(&pending->timer, mono_add_ms(now, ASK_AGAIN_MS));
+	else
+		challenge_lookup_end(pending);
+}
+
 static bool on_challenge_lookup_reply(const struct round_reply *reply, void *arg)
 {
-	const struct challenge_lookup *pending = arg;
+	struct challenge_lookup *pending = arg;
 	struct span body = reply->body;
 	CLEANUP(json_drop) json_t *head = reply->status == 200 ? cert_head_next(&body) : NULL;
 	const char *answer = json_string_value(json_object_get(head, "answer"));
@@ -122,30 +140,37 @@ static bool on_challenge_lookup_reply(const struct round_reply *reply, void *arg
 	if (!domain_member_may_order(pending->all, reply->member, pending->lookup->name))
 		return false;
 	domain_challenge_set(pending->all, pending->lookup->name, answer);
+	pending->is_answered = true;
 	return true;
+}
+
+static void challenge_lookup_ask(void *arg)
+{
+	struct challenge_lookup *pending = arg;
+	CLEANUP(buf_fini) struct buf head;
+
+	buf_init(&head, SIZE_MAX);
+	cert_head_add(&head, json_pack("{s:s}", "host", pending->lookup->name));
+	pending->round = domain_round_start(
+		pending->all, &(struct round_setup){ .route = DOMAIN_CHALLENGE_ROUTE,
+						     .head = buf_span(&head),
+						     .on_reply = on_challenge_lookup_reply,
+						     .on_end = on_challenge_round_end,
+						     .arg = pending });
+	if (!pending->round)
+		challenge_lookup_end(pending);
 }
 
 static bool challenge_lookup_start(struct domains *all, struct host_lookup *lookup)
 {
 	struct challenge_lookup *pending = malloc(sizeof(*pending));
-	CLEANUP(buf_fini) struct buf head;
 
-	buf_init(&head, SIZE_MAX);
-	cert_head_add(&head, json_pack("{s:s}", "host", lookup->name));
 	if (!pending)
 		return false;
 	*pending = (struct challenge_lookup){ .all = all, .lookup = lookup };
-	pending->round = domain_round_start(
-		all, &(struct round_setup){ .route = DOMAIN_CHALLENGE_ROUTE,
-					    .head = buf_span(&head),
-					    .on_reply = on_challenge_lookup_reply,
-					    .on_end = on_challenge_lookup_end,
-					    .arg = pending });
-	if (!pending->round) {
-		free(pending);
-		return false;
-	}
+	loop_timer_init(&pending->timer, all->env->loop, challenge_lookup_ask, pending);
 	LIST_INSERT_HEAD(&all->challenge_lookups, pending, link);
+	challenge_lookup_ask(pending);
 	return true;
 }
 
@@ -197,10 +222,8 @@ void domain_challenges_fini(struct domains *all)
 {
 	struct challenge_lookup *pending, *next;
 
-	LIST_FOREACH_SAFE (pending, &all->challenge_lookups, link, next) {
-		domain_round_cancel(pending->round);
-		on_challenge_lookup_end(pending);
-	}
+	LIST_FOREACH_SAFE (pending, &all->challenge_lookups, link, next)
+		challenge_lookup_end(pending);
 	acme_manager_set_challenges(all->mgr, NULL, 0);
 	buf_fini(&all->challenges);
 	buf_fini(&all->published);
