@@ -144,7 +144,8 @@ static void a_known_request_needs_two_deaths_with_one_client(void **state)
 	assert_at(US_1, second, BLOCKED);
 	assert_at(US_1, first, NONE);
 	/* Other services' answers go on while the region is down. */
-	memset(edges[EU_LOCAL].known.answered, 0, sizeof(edges[EU_LOCAL].known.answered));
+	memset(&edges[EU_LOCAL].known.kinds, 0, sizeof(struct answered_set));
+	memset(&edges[EU_LOCAL].known.requests, 0, sizeof(struct answered_set));
 	gossip();
 	assert_at(US_1, second, BLOCKED);
 }
