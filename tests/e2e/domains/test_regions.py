@@ -87,6 +87,7 @@ def test_the_loss_of_the_region_that_ordered_and_a_restart_of_all_cause_no_order
 
 def test_an_edge_that_restarts_during_an_order_answers_the_challenge(site, monkeypatch):
     first, _, third = site.serving
+    until(lambda: site.serial(first, site.customer("ready.example.org", third)), "the edges order after their last start", 60, 1)
     name = site.customer("restarted.example.org", third)
 
     def restart() -> None:
