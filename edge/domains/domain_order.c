@@ -318,6 +318,8 @@ static void order_at_ca(struct domain_order *order)
 		order_end(order);
 }
 
+static void order_wait(struct domain_order *order);
+
 static void on_dns_checked(const char *problem, bool needs_cname, void *arg)
 {
 	struct domain_order *order = arg;
@@ -329,6 +331,11 @@ static void on_dns_checked(const char *problem, bool needs_cname, void *arg)
 	order->dns = NULL;
 	if (!problem) {
 		order_at_ca(order);
+		return;
+	}
+	/* Gossip may have yet to find the edge that the name leads to. */
+	if (!needs_cname && acme_manager_has_just_joined(order->domain->all->mgr)) {
+		order_wait(order);
 		return;
 	}
 	snprintf(text, sizeof(text), "%s; give it only a CNAME record to %s", problem,

@@ -273,6 +273,24 @@ def test_an_edge_orders_only_names_that_lead_to_an_edge_that_it_reaches(site):
     balancer.stop()
 
 
+def test_a_client_of_a_starting_cluster_waits_for_the_edge_that_its_name_leads_to(tmp_path):
+    site = DomainSite(tmp_path, {"eu-west": 1, "us-east": 1}, gtms=1)
+    try:
+        first, late = site.edges.values()
+        first.config["acme"]["propagation_delay"] = "5m"  # longer than a client waits
+        first.write_config()
+        site.start().settle(120)
+        late.shut_down()
+        name = site.customer("early.example.org", late)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            serial = pool.submit(site.serial, first, name)
+            until(lambda: site.names.asked, "the edge checks the name", 60)
+            late.start()
+            assert serial.result() and site.orders(name) == 1
+    finally:
+        site.stop()
+
+
 def test_certificates_renew_once_without_traffic_while_they_are_allowed(tmp_path):
     site = DomainSite(tmp_path, {"eu-west": 1, "us-east": 1}, gtms=1, certificateValidityPeriod=36)
     try:
