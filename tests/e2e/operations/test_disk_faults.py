@@ -232,6 +232,8 @@ def test_a_log_file_on_a_hung_disk_blocks_no_other_thread(tmp_path, disk):
 
 
 def test_a_slow_disk_fails_no_save(edge, disk):
+    # FUSE locks a directory while it is synced, so a second save there would add its delay. The next is 10 s away.
+    until((disk.stored / "state/history").exists, "the history is saved", DEADLINE_S)
     disk.set("slow")
     assert UNSAVED not in edge.cluster.ctl(EDGE, "drain", "edge", "--reason", "slow")
     assert "slow" in (disk.stored / "state/drains.json").read_text()
