@@ -318,6 +318,15 @@ static void order_at_ca(struct domain_order *order)
 		order_end(order);
 }
 
+/* Gossip may have yet to find the edge that the name leads to. */
+static bool order_may_await_edges(const struct domain_order *order)
+{
+	const struct domains *all = order->domain->all;
+
+	return acme_manager_has_just_joined(all->mgr) &&
+	       mono_before(domains_now(all), order->deadline);
+}
+
 static void order_wait(struct domain_order *order);
 
 static void on_dns_checked(const char *problem, bool needs_cname, void *arg)
@@ -333,8 +342,7 @@ static void on_dns_checked(const char *problem, bool needs_cname, void *arg)
 		order_at_ca(order);
 		return;
 	}
-	/* Gossip may have yet to find the edge that the name leads to. */
-	if (!needs_cname && acme_manager_has_just_joined(order->domain->all->mgr)) {
+	if (!needs_cname && order_may_await_edges(order)) {
 		order_wait(order);
 		return;
 	}
