@@ -103,15 +103,19 @@ def promote(site, rng, gtm: str) -> None:
 
 
 @contextlib.contextmanager
-def _drained(site, rng, what: str, name: str, *options):
-    with site.locks["drain"], site.history.record("drain", name=name):
-        _insist(site, rng, "drain", what, name, *options)
-        yield
-        _insist(site, rng, "undrain", what, name, *options)
+def _drained(site, rng, what: str, name: str, ramp_s: int = 0):
+    """One drain at a time leaves a region with room, so the next one waits until this ramp has ended."""
+    options = ["--ramp", f"{ramp_s}s"] if what == "region" else []
+    with site.locks["drain"]:
+        with site.history.record("drain", name=name):
+            _insist(site, rng, "drain", what, name, *options)
+            yield
+            _insist(site, rng, "undrain", what, name, *options)
+        time.sleep(ramp_s)
 
 
 def drain(site, rng, what: str, name: str, seconds: float) -> None:
-    with _drained(site, rng, what, name, *(["--ramp", "2s"] if what == "region" else [])):
+    with _drained(site, rng, what, name, 2 if what == "region" else 0):
         time.sleep(seconds)
 
 
@@ -148,7 +152,7 @@ def drain_endpoint(site, rng) -> None:
         _insist(site, rng, "drain", "endpoint", endpoint, "--wait")
         with site.history.record("drained_endpoint", endpoint=endpoint):
             ask_each_gtm()
-            with _drained(site, rng, "region", ENDPOINT_REGION, "--ramp", "0s"):
+            with _drained(site, rng, "region", ENDPOINT_REGION):
                 ask_each_gtm()
         _insist(site, rng, "undrain", "endpoint", endpoint)
 
