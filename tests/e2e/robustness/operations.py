@@ -78,14 +78,33 @@ def rotate_gossip_key(site, rng) -> None:
         retry(remove_others, "the old gossip key is removed")
 
 
+def _may_have_lost_only_copy(history, request) -> bool:
+    """A GTM has been replaced since another fault kept the GTMs from sharing the request."""
+    faults = [fault for fault in history.of("fault") if any(host.startswith("gtm") for host in fault.hosts)]
+    return any(loss.name == "lost_disk" and request.start < loss.start and loss.end < history.now()
+               and other is not loss and other.overlaps(request.start, request.end) for loss in faults for other in faults)
+
+
 def roll_dnssec_keys(site, rng) -> None:
     """Replaces all keys, and the DS record."""
+    def tags(gtm) -> set[int]:
+        return {key["tag"] for key in site.signed_zone(gtm)["keys"]}
+
+    def begin():
+        gtm = rng.choice(site.gtms)
+        with site.history.record("rollover_request", old_tags=tags(gtm)) as event:
+            site.ctl(gtm, "dnssec", "rollover", ZONE_NAME)
+        return event
+
     def new_ds() -> str | None:
+        nonlocal request
+        if _may_have_lost_only_copy(site.history, request) and all(tags(gtm) <= request.old_tags for gtm in site.gtms):
+            request = retry(begin, "a rollover begins")
         zone = site.signed_zone(rng.choice(site.gtms))
         return next((key["ds"] for key in zone["keys"] if key["tag"] == zone["awaits_ds_of"]), None)
 
     with site.locks["dnssec"]:
-        _insist(site, rng, "dnssec", "rollover", ZONE_NAME)
+        request = retry(begin, "a rollover begins")
         ds = until(new_ds, "a GTM offers the new DS record", RETRY_S, 2)
         site.delegation.replace_ds(ds)
         site.new_ds_tag = ds.split()[0]
