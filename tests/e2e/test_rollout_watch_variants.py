@@ -60,8 +60,11 @@ def test_errors_that_stale_if_error_hides_are_rolled_back(tmp_path):
 
 
 def test_a_hang_of_a_url_that_no_origin_has_answered_is_rolled_back(tmp_path):
-    route = {"path": {"prefix": "/cart"}, "respond": {"body": "empty"}}
-    with small_cluster(tmp_path, lambda cluster: cluster.routes.insert(0, route)) as cluster, shoppers(cluster):
+    def prepare(cluster):
+        cluster.routes.insert(0, {"path": {"prefix": "/cart"}, "respond": {"body": "empty"}})
+        cluster.files["edge.yaml"]["services"][0]["stall_timeout"] = "60s"  # the stage ends before any stall
+
+    with small_cluster(tmp_path, prepare) as cluster, shoppers(cluster):
         move_cart(cluster, after(100))
         assert "still wait for an origin" in cluster.apply("--stage-wait", "3s", status=ROLLED_BACK)
 
