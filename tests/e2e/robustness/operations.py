@@ -11,6 +11,7 @@ import dns.query
 import yaml
 
 import configuration
+from checker import gtm_faults
 from cluster import PLACES, ZONE_NAME
 from configuration import ENDPOINT_REGION, ENDPOINTS
 from content import SIZES
@@ -80,9 +81,10 @@ def rotate_gossip_key(site, rng) -> None:
 
 def _may_have_lost_only_copy(history, request) -> bool:
     """A GTM has been replaced since another fault kept the GTMs from sharing the request."""
-    faults = [fault for fault in history.of("fault") if any(host.startswith("gtm") for host in fault.hosts)]
-    return any(loss.name == "lost_disk" and request.start < loss.start and loss.end < history.now()
-               and other is not loss and other.overlaps(request.start, request.end) for loss in faults for other in faults)
+    now = history.now()
+    losses = [fault for fault in gtm_faults(history, request.start, now)
+              if fault.name == "lost_disk" and request.start < fault.start and fault.end < now]
+    return any(other is not loss for loss in losses for other in gtm_faults(history, request.start, request.end))
 
 
 def roll_dnssec_keys(site, rng) -> None:
