@@ -192,7 +192,7 @@ def test_a_folder_that_cannot_be_used_is_done_without(tmp_path):
 
 def test_a_purge_holds_after_a_start_with_a_read_only_directory(tmp_path):
     edge, disk = Stored(tmp_path), tmp_path / "disk"
-    edge.start()
+    edge.start().disk_is_on()
     try:
         edge.get("/c/a/1")
         edge.written(1)

@@ -102,6 +102,7 @@ def test_neither_a_weak_validator_nor_a_clock_step_keeps_a_purged_response(site)
     site.away.prefix.append(f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0")
     site.away.start()
     site.await_join()
+    until(lambda: site.metric(AWAY, "meridian_cache_disk_on") == 1, "the disk is open")
     paths, unchanged = publish("old"), site.publish("same")
     for path in *paths, unchanged:
         site.get(AWAY, path)

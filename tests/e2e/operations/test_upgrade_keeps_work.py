@@ -274,6 +274,7 @@ def test_no_purge_is_refused_or_lost(site):
 @pytest.mark.parametrize("site", [{"disk": "64MiB"}], indirect=True)
 def test_the_old_process_purges_while_the_new_one_starts(site):
     site.start()
+    until(lambda: site.metric(EU, "meridian_cache_disk_on") == 1, "the disk is open")
     path, health = site.outdated(), Pieces(head(Content_Length="0"))
     until(lambda: site.metric(EU, "meridian_cache_disk_records"), "the page is on the disk")
     site.edge.config["pools"].append({"name": "slow", "origins": [site.origins["eu-west-origin-1"].address],
