@@ -184,8 +184,10 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 	else if (r < 0)
 		admin_failf(request, 503, "cannot record the DS in %.300s: %s", zone->dnssec.dir,
 			    err_text(r));
-	else
+	else {
 		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
+		key_sync_reply_when_copied(routes->key_sync, zone->name, request);
+	}
 }
 
 void gtm_dnssec_add_routes(struct admin *admin, struct dnssec_routes *routes)

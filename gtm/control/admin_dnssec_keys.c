@@ -26,7 +26,8 @@ static int refuse_key_edit(const struct key_edit *edit, int status, const char *
 	return KEY_EDIT_REFUSED;
 }
 
-static void edit_zone_keys(struct admin_request *request, void *arg, key_store_fn fn)
+/* Returns whether the change is stored. */
+static bool edit_zone_keys(struct admin_request *request, void *arg, key_store_fn fn)
 {
 	struct dnssec_routes *routes = arg;
 	const struct gtm_conf *gtm = (*routes->config)->gtm;
@@ -38,7 +39,7 @@ static void edit_zone_keys(struct admin_request *request, void *arg, key_store_f
 
 	if (!edit.name.len) {
 		admin_fail(request, 400, "zone: expected a domain name");
-		return;
+		return false;
 	}
 	const struct zone *zone = zone_set_exact((*routes->config)->zones, edit.name);
 	const struct gtm_zone_conf conf = zone && gtm_signing_of(zone)
@@ -57,6 +58,14 @@ static void edit_zone_keys(struct admin_request *request, void *arg, key_store_f
 		admin_fail(request, r == -EINVAL ? 400 : 503,
 			   buf_text(&edit.errors) ?: err_text(r));
 	buf_fini(&edit.errors);
+	return r == 0;
+}
+
+static void edit_and_copy_zone_keys(struct admin_request *request, struct dnssec_routes *routes,
+				    key_store_fn fn)
+{
+	if (edit_zone_keys(request, routes, fn))
+		key_sync_reply_when_copied(routes->key_sync, admin_query(request, "zone"), request);
 }
 
 static int require_key_policy(const struct key_edit *edit, const struct gtm_zone_conf *zone)
@@ -172,12 +181,13 @@ static int import_zone_keys(const struct gtm_zone_conf *zone, struct key_set *se
 
 static void on_key_rollover_route(struct admin_request *request, void *routes)
 {
-	edit_zone_keys(request, routes, request_rollover);
+	edit_and_copy_zone_keys(request, routes, request_rollover);
 }
 
 static void on_key_reset_route(struct admin_request *request, void *routes)
 {
-	edit_zone_keys(request, routes, reset_lost_keys);
+	/* It needs no copy: the DS record of these keys is offered only once all GTMs have them. */
+	(void)edit_zone_keys(request, routes, reset_lost_keys);
 	/* The list of signed zones must not withhold the zone again after a restart. */
 	gtm_save_zone_state(
 		CONTAINER_OF((struct dnssec_routes *)routes, struct gtm_control, dnssec_routes));
@@ -191,7 +201,7 @@ static void on_key_import_route(struct admin_request *request, void *routes)
 			   "private keys must go straight to a GTM; use --admin cluster://GTM or "
 			   "the GTM's admin socket, without --at");
 	else if (!admin_query(request, "check"))
-		edit_zone_keys(request, routes, import_zone_keys);
+		edit_and_copy_zone_keys(request, routes, import_zone_keys);
 }
 
 void gtm_dnssec_add_key_routes(struct admin *admin, struct dnssec_routes *routes)

@@ -10,7 +10,6 @@
 
 enum {
 	ROUND_MS = 1000,
-	SOON_MS = 20,
 	MEET_MS = 2000, /* for a new process to meet the other GTMs */
 	DOUBT_AFTER_S = 24 * 3600,
 	CLOCK_STEP_S = 60,
@@ -366,6 +365,14 @@ static struct saved_state roster_file = {
 	.from_json = roster_from_json,
 };
 
+void key_sync_update_roster(struct key_sync *sync)
+{
+	if (!sync->setup.daemon->view)
+		return;
+	gtm_roster_update(&sync->roster, sync->setup.daemon->view);
+	key_peers_follow_roster(sync);
+}
+
 void key_sync_commit_roster(void)
 {
 	(void)saved_state_commit(&roster_file);
@@ -376,11 +383,14 @@ static void on_key_sync_round(void *arg)
 	struct key_sync *sync = OBJ_CAST(struct key_sync, arg, KEY_SYNC_KIND);
 	const struct daemon *daemon = sync->setup.daemon;
 	bool is_resigning = resigner_is_running(sync->setup.resigner);
+	int64_t pause_ms = ROUND_MS;
 
-	loop_timer_set(
-		&sync->timer,
-		mono_add_ms(loop_now(sync->setup.loop),
-			    is_resigning ? SOON_MS + TABLE_COUNT(sync->zones) / 10 : ROUND_MS));
+	key_copy_waits_check(sync);
+	if (sync->copy_waits)
+		pause_ms = KEY_SYNC_SOON_MS;
+	else if (is_resigning)
+		pause_ms = KEY_SYNC_SOON_MS + TABLE_COUNT(sync->zones) / 10;
+	loop_timer_set(&sync->timer, mono_add_ms(loop_now(sync->setup.loop), pause_ms));
 	if (!daemon->cluster || !daemon->view || daemon->phase != DAEMON_SERVING ||
 	    !(sync->zones || sync->roster.n))
 		return;
@@ -388,8 +398,7 @@ static void on_key_sync_round(void *arg)
 	if (llabs(now_s - sync->round_s) > CLOCK_STEP_S) /* signatures may have expired */
 		resigner_wake(sync->setup.resigner);
 	sync->round_s = now_s;
-	gtm_roster_update(&sync->roster, daemon->view);
-	key_peers_follow_roster(sync);
+	key_sync_update_roster(sync);
 	update_served_keys(sync);
 	bool was_in_doubt = sync->is_in_doubt;
 	update_doubt(sync, daemon->view, !sync->has_job && !is_resigning && !start_key_work(sync));
@@ -448,6 +457,7 @@ void key_sync_free(struct key_sync *sync)
 {
 	if (!sync)
 		return;
+	key_copy_waits_cancel(sync);
 	struct synced_zone *zone = sync->zones;
 	TABLE_CLEAR(sync->zones);
 	for (struct synced_zone *next; zone; zone = next) {

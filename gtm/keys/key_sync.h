@@ -35,6 +35,10 @@ void key_sync_admit(const struct gtm_config *config, const struct zone_set *old,
 void key_sync_watch(struct key_sync *sync);
 /* Call after changing the zone's stored keys. */
 void key_sync_refresh(struct key_sync *sync, const char *zone);
+/* Call after an admin request has caused key_sync_refresh(). If this GTM shares the zone's keys,
+ * the response waits for another GTM's copy, and is a 503 if none is made in time. */
+void key_sync_reply_when_copied(struct key_sync *sync, const char *zone,
+				struct admin_request *request);
 /* The name of a reachable GTM that has keys of the zone, or NULL. */
 const char *key_sync_holder(struct key_sync *sync, const char *zone);
 /* Why the zone is withheld or its rollover waits, and the remedy; NULL if neither is the case. */

@@ -14,7 +14,7 @@
 
 #define KEY_SYNC_KIND OBJ_KIND('k', 's', 'y', 'n')
 
-enum { KEY_SYNC_BATCH_ZONES = 64, KEY_SYNC_RETRY_MS = 5000 };
+enum { KEY_SYNC_BATCH_ZONES = 64, KEY_SYNC_RETRY_MS = 5000, KEY_SYNC_SOON_MS = 20 };
 
 /* What a GTM does with a zone. On the wire. */
 enum key_use {
@@ -69,9 +69,10 @@ struct key_sync {
 	struct synced_zone *zones; /* in order of addition */
 	int64_t version;           /* a hash of all that the index reports */
 	bool has_job, has_unread_zones;
-	bool has_synced;   /* it has once known every key set of the cluster */
-	bool is_in_doubt;  /* the other GTMs may have rolled keys without it */
-	int64_t contact_s; /* when it last knew that they had not */
+	bool has_synced;                  /* it has once known every key set of the cluster */
+	bool is_in_doubt;                 /* the other GTMs may have rolled keys without it */
+	int64_t contact_s;                /* when it last knew that they had not */
+	struct key_copy_wait *copy_waits; /* operators' changes that no other GTM has yet */
 	struct gtm_roster roster;
 	struct key_peer peers[GTM_ROSTER_MAX];
 };
@@ -87,6 +88,7 @@ struct key_sync {
 /* key_sync.c */
 void key_sync_soon(struct key_sync *sync);
 void key_sync_update_version(struct key_sync *sync);
+void key_sync_update_roster(struct key_sync *sync); /* from the current view, if there is one */
 void key_sync_commit_roster(void);
 /* NULL: the name is invalid or unknown, or there is no memory. */
 struct synced_zone *key_sync_zone(struct key_sync *sync, const char *name, bool adds);
@@ -100,6 +102,10 @@ void key_peer_poll(struct key_peer *peer);
 /* Pulls the key sets that differ. False if nothing is left to pull. */
 bool key_peer_pull(struct key_peer *peer);
 struct key_report key_peer_report(const struct key_peer *peer, const struct synced_zone *zone);
+
+/* key_sync_copies.c */
+void key_copy_waits_check(struct key_sync *sync);
+void key_copy_waits_cancel(struct key_sync *sync);
 
 /* key_sync_routes.c */
 void key_sync_add_routes(struct key_sync *sync);

@@ -29,16 +29,16 @@ static struct synced_zone *synced_zone_at(const struct key_sync *sync, uint64_t 
 
 static void poll_caller_back(struct key_sync *sync, const struct admin_request *request)
 {
-	if (!request->caller.member || !(request->caller.roles & ROLE_GTM) ||
-	    !sync->setup.daemon->view)
+	if (!request->caller.member || !(request->caller.roles & ROLE_GTM))
 		return;
-	gtm_roster_update(&sync->roster, sync->setup.daemon->view);
-	key_peers_follow_roster(sync);
+	key_sync_update_roster(sync);
 	KEY_PEERS_EACH (peer, sync) {
 		if (strcmp(peer->gtm.name, request->caller.member) != 0 ||
 		    number_at(peer->index, "version") == query_number(request, "own"))
 			continue;
 		peer->poll_at = MONO_ZERO;
+		if (admin_query(request, "awaited"))
+			peer->quiet_until = MONO_ZERO;
 		key_sync_soon(sync);
 	}
 }

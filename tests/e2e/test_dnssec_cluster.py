@@ -17,6 +17,7 @@ from signed_site import ZONE, SignedSite
 from wait import until
 
 FAST = {"dnskey_ttl": "1s", "max_zone_ttl": "1s", "parent_ds_ttl": "1s", "propagation_delay": "0s"}
+NOT_COPIED = "no other GTM has copied it yet"
 TEXT = "$TTL 1\n@ SOA ns.example.net. admin.example.net. 1 3600 600 86400 1\n@ NS ns.example.net.\n"
 
 
@@ -76,7 +77,7 @@ def test_imported_keys_reach_all_gtms(cluster, tmp_path):
     assert "straight to a GTM" in cluster.ctl("eu-west-1", "dnssec", "import", zone, *old.iterdir(), status=1)
     assert "a DNSKEY of the zone" in cluster.ctl("gtm-2", "dnssec", "import", "a.example", *old.iterdir(), status=1)
     cluster.ctl("gtm-2", "dnssec", "import", zone, *old.iterdir())
-    until((cluster.folder / f"gtm-1/state/dnssec/{zone}.json").exists, "gtm-1 has the keys")
+    assert (cluster.folder / f"gtm-1/state/dnssec/{zone}.json").exists()
     assert "--replace" in cluster.ctl("gtm-1", "dnssec", "import", zone, *other.iterdir(), status=1)
     cluster.zones.append({"name": zone, "file": "zones/main.zone", "dnssec": {"keys": "${state_directory}/data/keys"}})
     cluster.apply("--stage-wait", "0s")
@@ -84,17 +85,23 @@ def test_imported_keys_reach_all_gtms(cluster, tmp_path):
     assert "Private" not in cluster.gtms["gtm-2"].log() + str(cluster.audit("gtm-2"))
 
 
-def test_a_rollover_waits_for_a_missing_gtm(cluster):
+def test_a_rollover_waits_for_a_missing_gtm_and_survives_a_lost_disk(cluster):
     old = cluster.common_tags()
     cluster.gtms["gtm-2"].shut_down()
-    cluster.ctl("gtm-1", "dnssec", "rollover", ZONE_NAME)
+    assert NOT_COPIED in cluster.ctl("gtm-1", "dnssec", "rollover", ZONE_NAME, status=1)
     cluster.await_problem("gtm-1", "waits for gtm-2, which is unreachable")
     assert cluster.tags("gtm-1") == old
     cluster.replace("gtm-2")
     cluster.await_members(cluster.managed)
     cluster.common_tags("moved.example")
     tag = until(lambda: cluster.report("gtm-2")["awaits_ds_of"], "the new DS is offered", 60, 0.2)
+    with cluster.gtms["gtm-1"].paused():
+        assert NOT_COPIED in cluster.ctl("gtm-2", "dnssec", "ds-seen", ZONE_NAME, tag, status=1)
+    cluster.await_members(cluster.managed)
     cluster.ctl("gtm-2", "dnssec", "ds-seen", ZONE_NAME, tag)
+    cluster.gtms["gtm-2"].kill()
+    cluster.replace("gtm-2")
+    cluster.await_members(cluster.managed)
     until(lambda: not cluster.common_tags() & old, "the old keys are gone", 60, 0.2)
     assert len(cluster.common_tags()) == 2
 
@@ -207,6 +214,23 @@ def plain_pair(folder: pathlib.Path, zone: str) -> tuple[SignedCluster, int]:
     return cluster, make_key(folder / "gtm-2/own", zone)
 
 
+def test_the_first_import_waits_for_a_copy_through_a_binary_upgrade(tmp_path):
+    cluster = SignedCluster(tmp_path, 2, plain=("gtm-1", "gtm-2", "eu-west-1"))
+    make_key(tmp_path / "old", ZONE_NAME)
+    try:
+        cluster.start()
+        until(lambda: cluster.sees_all("gtm-1"), "gtm-1 knows the other GTM")
+        with cluster.gtms["gtm-2"].paused(), cluster.spawn_ctl("gtm-1", "dnssec", "import", ZONE_NAME, tmp_path / "old") as command:
+            until(lambda: any((tmp_path / "gtm-1").rglob(f"{ZONE_NAME}.json")), "gtm-1 has stored the key")
+            old = cluster.gtms["gtm-1"].process
+            cluster.gtms["gtm-1"].start()
+            assert old.wait(60) == 0
+            assert command.wait(60) != 0
+        until(lambda: any((tmp_path / "gtm-2").rglob(f"{ZONE_NAME}.json")), "gtm-2 has copied the key", 60)
+    finally:
+        cluster.stop()
+
+
 def test_a_seed_that_starts_alone_creates_no_keys(tmp_path):
     cluster, tag = plain_pair(tmp_path, ZONE_NAME)
     seed = cluster.gtms["gtm-1"]
@@ -244,7 +268,7 @@ def test_the_maximum_generation_does_not_spread(tmp_path):
         until(lambda: "100 years ahead" in honest.log(), "gtm-1 refuses the key set", 60)
         other.shut_down()
         tag = make_key(tmp_path / "new", ZONE_NAME)
-        cluster.ctl("gtm-1", "dnssec", "import", ZONE_NAME, *(tmp_path / "new").iterdir(), "--replace")
+        assert NOT_COPIED in cluster.ctl("gtm-1", "dnssec", "import", ZONE_NAME, *(tmp_path / "new").iterdir(), "--replace", status=1)
         path.unlink()
         other.start()
         until(lambda: cluster.common_tags() == {tag}, "only the imported key remains", 60, 0.2)
