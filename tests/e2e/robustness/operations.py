@@ -11,7 +11,6 @@ import dns.query
 import yaml
 
 import configuration
-from checker import gtm_faults
 from cluster import PLACES, ZONE_NAME
 from configuration import ENDPOINT_REGION, ENDPOINTS
 from content import SIZES
@@ -79,34 +78,23 @@ def rotate_gossip_key(site, rng) -> None:
         retry(remove_others, "the old gossip key is removed")
 
 
-def _may_have_lost_only_copy(history, request) -> bool:
-    """A GTM has been replaced since another fault kept the GTMs from sharing the request."""
-    now = history.now()
-    losses = [fault for fault in gtm_faults(history, request.start, now)
-              if fault.name == "lost_disk" and request.start < fault.start and fault.end < now]
-    return any(other is not loss for loss in losses for other in gtm_faults(history, request.start, request.end))
-
-
 def roll_dnssec_keys(site, rng) -> None:
     """Replaces all keys, and the DS record."""
     def tags(gtm) -> set[int]:
         return {key["tag"] for key in site.signed_zone(gtm)["keys"]}
 
-    def begin():
+    def begin() -> None:
         gtm = rng.choice(site.gtms)
-        with site.history.record("rollover_request", old_tags=tags(gtm)) as event:
+        if tags(gtm) <= old_tags:  # a request that failed may have begun it
             site.ctl(gtm, "dnssec", "rollover", ZONE_NAME)
-        return event
 
     def new_ds() -> str | None:
-        nonlocal request
-        if _may_have_lost_only_copy(site.history, request) and all(tags(gtm) <= request.old_tags for gtm in site.gtms):
-            request = retry(begin, "a rollover begins")
         zone = site.signed_zone(rng.choice(site.gtms))
         return next((key["ds"] for key in zone["keys"] if key["tag"] == zone["awaits_ds_of"]), None)
 
     with site.locks["dnssec"]:
-        request = retry(begin, "a rollover begins")
+        old_tags = until(lambda: tags(rng.choice(site.gtms)), "a GTM lists the keys", RETRY_S, 2)
+        retry(begin, "a rollover begins")
         ds = until(new_ds, "a GTM offers the new DS record", RETRY_S, 2)
         site.delegation.replace_ds(ds)
         site.new_ds_tag = ds.split()[0]
@@ -127,12 +115,20 @@ def promote(site, rng, gtm: str) -> None:
 def _drained(site, rng, what: str, name: str, ramp_s: int = 0):
     """One drain at a time leaves a region with room, so the next one waits until this ramp has ended."""
     options = ["--ramp", f"{ramp_s}s"] if what == "region" else []
+
+    def undrain():
+        gtm = rng.choice(site.gtms)
+        site.ctl(gtm, "undrain", what, name, *options)
+        return gtm
+
     with site.locks["drain"]:
         with site.history.record("drain", name=name):
             _insist(site, rng, "drain", what, name, *options)
             yield
-            _insist(site, rng, "undrain", what, name, *options)
-        time.sleep(ramp_s)
+            gtm = retry(undrain, f"{name} is undrained")
+        if ramp_s:
+            until(lambda: all(row["region"] != name for row in site.ctl(gtm, "override")["overrides"]),
+                  f"{gtm} has returned all clients to {name}", RETRY_S, 0.5)
 
 
 def drain(site, rng, what: str, name: str, seconds: float) -> None:
