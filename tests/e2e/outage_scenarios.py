@@ -349,7 +349,10 @@ def all_fail(run: Run) -> None:
 
 def all_return_together(run: Run) -> None:
     """The failback delay and slow start would take 120 s. Any region may be the last to pass its checks."""
-    wait(lambda: all(r.served and not r.left for r in run.next_rounds(1)), "all users are served in their own region", 90)
+    def are_home() -> bool:
+        assert not (others := tally(r for r in run.next_rounds(1) if r.left or not r.served)), others
+        return True
+    wait(are_home, "all users are served in their own region", 90)
 
 
 def h3_is_withdrawn(run: Run) -> None:
