@@ -79,26 +79,31 @@ def rotate_gossip_key(site, rng) -> None:
 
 
 def roll_dnssec_keys(site, rng) -> None:
-    """Replaces all keys, and the DS record."""
-    def tags(gtm) -> set[int]:
-        return {key["tag"] for key in site.signed_zone(gtm)["keys"]}
+    """Replaces all keys, and the DS record. A request that failed may be stored, so its repeat can cause a second rollover."""
+    n_requests, n_keys = 0, 1 if site.plan.key_policy == "csk" else 2
 
-    def begin() -> None:
-        gtm = rng.choice(site.gtms)
-        if tags(gtm) <= old_tags:  # a request that failed may have begun it
-            site.ctl(gtm, "dnssec", "rollover", ZONE_NAME)
+    def request() -> None:
+        nonlocal n_requests
+        n_requests += 1
+        site.ctl(rng.choice(site.gtms), "dnssec", "rollover", ZONE_NAME)
 
-    def new_ds() -> str | None:
-        zone = site.signed_zone(rng.choice(site.gtms))
-        return next((key["ds"] for key in zone["keys"] if key["tag"] == zone["awaits_ds_of"]), None)
+    def publish_new_ds(zone: dict) -> bool:
+        key = next((key for key in zone["keys"] if key["tag"] == zone["awaits_ds_of"]), None)
+        if not key or str(key["tag"]) == site.new_ds_tag:
+            return False
+        site.delegation.replace_ds(key["ds"])
+        site.new_ds_tag = str(key["tag"])
+        _insist(site, rng, "dnssec", "ds-seen", ZONE_NAME, site.new_ds_tag)
+        return True
+
+    def has_ended(zone: dict) -> bool:
+        return not publish_new_ds(zone) and len(zone["keys"]) == n_keys
 
     with site.locks["dnssec"]:
-        old_tags = until(lambda: tags(rng.choice(site.gtms)), "a GTM lists the keys", RETRY_S, 2)
-        retry(begin, "a rollover begins")
-        ds = until(new_ds, "a GTM offers the new DS record", RETRY_S, 2)
-        site.delegation.replace_ds(ds)
-        site.new_ds_tag = ds.split()[0]
-        _insist(site, rng, "dnssec", "ds-seen", ZONE_NAME, site.new_ds_tag)
+        retry(request, "a rollover begins")
+        until(lambda: publish_new_ds(site.signed_zone(rng.choice(site.gtms))), "a GTM offers the new DS record", RETRY_S, 2)
+        if n_requests > 1:
+            until(lambda: has_ended(site.signed_zone(rng.choice(site.gtms))), "only the last keys remain", RETRY_S, 2)
 
 
 def promote(site, rng, gtm: str) -> None:
