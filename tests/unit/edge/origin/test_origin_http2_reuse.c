@@ -33,7 +33,7 @@ static void on_wire(struct conn *conn, void *arg)
 
 static const struct conn_events events = { .on_open = on_wire, .on_failed = on_wire };
 
-static void stage_open(struct stage *stage, enum pool_protocol protocol)
+static void stage_open_with(struct stage *stage, enum pool_protocol protocol, int64_t silence_ms)
 {
 	struct origin_info fact = { .id = 1, .server = "o.test:80", .weight = 1 };
 
@@ -47,10 +47,16 @@ static void stage_open(struct stage *stage, enum pool_protocol protocol)
 					    .protocol = protocol,
 					    .limits = { 5000, 5000, 5000, .max_head_bytes = 16384 },
 					    .connect_timeout_ms = 5000,
-					    .idle_timeout_ms = 5000 };
+					    .idle_timeout_ms = 5000,
+					    .silence_ms = silence_ms };
 	assert_int_equal(origin_set_new(&setup, &stage->set), 0);
 	assert_int_equal(origin_set_update(stage->set, &fact, 1), 0);
 	stage->origin = origin_set_at(stage->set, 0);
+}
+
+static void stage_open(struct stage *stage, enum pool_protocol protocol)
+{
+	stage_open_with(stage, protocol, 0);
 }
 
 static void stage_close(struct stage *stage)
@@ -288,6 +294,20 @@ static void silence_on_one_connection_is_checked_on_the_idle_ones(void **state)
 	traffic_close(&t);
 }
 
+static void late_settings_get_as_much_time_as_a_ping(void **state)
+{
+	enum { SILENCE_MS = 60000 };
+	struct h2_client *client;
+	struct stage stage;
+
+	(void)state;
+	stage_open_with(&stage, POOL_HTTP2, SILENCE_MS);
+	assert_int_equal(origin_http2_add(stage.origin, connect_one(&stage), &client), 0);
+	assert_true(mono_before(mono_add_ms(loop_now(stage.loop), SILENCE_MS / 2),
+				h2_client_session(client)->head_at));
+	stage_close(&stage);
+}
+
 static void spare_connections_are_bounded(void **state)
 {
 	static const struct {
@@ -319,6 +339,7 @@ int main(void)
 		cmocka_unit_test(requests_avoid_a_distant_bulk_transfer),
 		cmocka_unit_test(spare_without_settings_is_not_used_or_repeated),
 		cmocka_unit_test(silence_on_one_connection_is_checked_on_the_idle_ones),
+		cmocka_unit_test(late_settings_get_as_much_time_as_a_ping),
 		cmocka_unit_test(spare_connections_are_bounded),
 	};
 
