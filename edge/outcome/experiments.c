@@ -168,6 +168,7 @@ static void begin_trying(struct experiments *all, struct experiment *one)
 {
 	one->course = COURSE_TRYING;
 	one->due_at = all->second + late_s(one);
+	one->granted_at = all->second;
 	publish_order(all, one);
 	orders_grant(all->orders, one->key, REPEAT_FAILURES);
 }
@@ -180,6 +181,7 @@ static void begin_away(struct experiments *all, struct experiment *one)
 		one->was_refuted = false;
 	}
 	one->course = COURSE_AWAY;
+	one->granted_at = 0;
 	one->trial_has_failed = false;
 	one->home_share = one->second_share = 0;
 	one->due_at = all->second + wait_s(all, one, MAX_RETURN_WAIT_S);
@@ -300,6 +302,7 @@ static void note_symptom(struct experiment *one, const struct outcome_sample *sa
 	one->is_unusual |= trouble != TROUBLE_USUAL;
 	one->is_stray &= trouble == TROUBLE_STRAY;
 	one->has_safe |= sample->is_safe && sample->result != OUTCOME_BROKEN;
+	one->has_unsafe |= !sample->is_safe;
 	memcpy(one->label, sample->label, sizeof(one->label));
 	char *first = one->key == sample->directory ? strchr(one->label, '/') : NULL;
 	char *second = first ? strchr(first + 1, '/') : NULL;
@@ -355,7 +358,8 @@ static void count_here(struct experiments *all, struct experiment *one,
 		note_symptom(one, sample, trouble);
 		count_failure(all, one, sample);
 	}
-	one->granted_at = 0;
+	if (one->course != COURSE_TRYING)
+		one->granted_at = 0;
 	one->n_passed = trouble == TROUBLE_NONE ? one->n_passed + 1 : 0;
 	one->n_in_run = trouble == TROUBLE_NONE ? 0 : one->n_in_run + 1;
 	tries_add(&one->here, trouble != TROUBLE_NONE);
@@ -488,6 +492,8 @@ static void count_forwarded(struct experiments *all, struct experiment *one,
 	if (!one || (one->course != COURSE_TRYING && one->course != COURSE_AWAY))
 		return;
 	one->seen_at = all->second;
+	if (one->course == COURSE_TRYING)
+		one->granted_at = 0;
 	count_there(one, result_there(one, sample));
 	set_course(all, one, false);
 	if (one->course == COURSE_TRYING && !awaits_slow_answers(all, one) &&
@@ -541,6 +547,24 @@ static void grant_trial(struct experiments *all, struct experiment *one)
 	orders_grant(all->orders, one->key, 1);
 }
 
+static void grant_tries(struct experiments *all, struct experiment *one)
+{
+	/* The fault may have ended, which shows only here. */
+	if (all->second >= one->failed_at + EVIDENCE_S) {
+		orders_grant(all->orders, one->key, 0);
+		return;
+	}
+	bool is_awaited = one->granted_at && !orders_has_grant(all->orders, one->key) &&
+			  all->second <= one->granted_at + late_s(one);
+
+	/* Reads that are as slow there would all leave before the first result. Writes do not wait,
+	 * because each one that stays fails. */
+	if (is_awaited && !one->has_unsafe)
+		return;
+	one->granted_at = all->second;
+	orders_grant(all->orders, one->key, REPEAT_FAILURES);
+}
+
 /* Returns false if it has ended. */
 static bool advance_experiment(struct experiments *all, struct experiment *one)
 {
@@ -552,9 +576,8 @@ static bool advance_experiment(struct experiments *all, struct experiment *one)
 	}
 	one->second_share = one->home_share;
 	set_course(all, one, false);
-	if (one->course == COURSE_TRYING) /* the fault may have ended, which shows only here */
-		orders_grant(all->orders, one->key,
-			     all->second < one->failed_at + EVIDENCE_S ? REPEAT_FAILURES : 0);
+	if (one->course == COURSE_TRYING)
+		grant_tries(all, one);
 	if (one->course == COURSE_AWAY && may_try_here(all, one))
 		grant_trial(all, one);
 	return true;

@@ -26,7 +26,7 @@ struct experiment {
 	float off_share;     /* COURSE_BACK_OFF: of `here`, when it began */
 	double due_requests; /* the next trial waits for this `n_requests`, or for `due_at` */
 	uint32_t began_at, due_at, failed_at, seen_at; /* seconds */
-	uint32_t granted_at;               /* about when a trial began; 0: it has ended */
+	uint32_t granted_at;               /* about when a trial or try began; 0: it has ended */
 	uint32_t failed_network, n_in_run; /* of the latest failures */
 	uint32_t n_passed;                 /* since then */
 	bool is_unusual;       /* some of its failures are not just long waits that it always has */
@@ -35,6 +35,7 @@ struct experiment {
 	bool is_refused;       /* some are 4xx responses */
 	bool is_stray;         /* all are of clients that are ignored */
 	bool has_safe;         /* some are of requests that can be repeated */
+	bool has_unsafe;       /* some are of writes */
 	bool trial_has_failed; /* COURSE_AWAY */
 	bool was_refuted;      /* it has backed off since it was last away */
 	bool was_run; /* an origin there has failed one lately, so they were not just declined */

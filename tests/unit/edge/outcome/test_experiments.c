@@ -264,6 +264,38 @@ static void a_scanner_leaves_room_for_a_kind_that_fails_here(void **state)
 			 COURSE_AWAY);
 }
 
+/* For five seconds, requests stall here, and the other region answers none. */
+static int count_unanswered_tries(uint32_t key)
+{
+	EDGE e = edge_new();
+	int n_there = 0;
+
+	for (uint32_t i = 1; i <= 100; i++) {
+		const struct order order =
+			orders_find(&e->orders, (struct order_keys){ SERVICE, key, 0 });
+		const struct outcome_sample sample = {
+			SERVICE,         .network = 2 * i + 1,    .kind = key,
+			.weight = 1,     .is_safe = key != ORDER, .result = OUTCOME_STALLED,
+			.took_ms = 3000, .stalled_ms = 3000,
+		};
+
+		if (orders_follow(&e->orders, order, sample.is_safe, 0) == ORDER_FORWARD)
+			n_there++;
+		else
+			(void)experiments_add(&e->experiments, &sample, key, TROUBLE_UNUSUAL);
+		if (i % 20 == 0)
+			(void)experiments_advance(&e->experiments);
+	}
+	return n_there;
+}
+
+static void only_writes_follow_tries_that_are_unanswered(void **state)
+{
+	(void)state;
+	assert_in_range(count_unanswered_tries(PAGE), 2, 4);
+	assert_in_range(count_unanswered_tries(ORDER), 10, 20);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -276,6 +308,7 @@ int main(void)
 		cmocka_unit_test(forwarding_ends_when_the_other_region_fails_too),
 		cmocka_unit_test(background_errors_forward_no_write),
 		cmocka_unit_test(orders_end_with_the_traffic_or_the_service),
+		cmocka_unit_test(only_writes_follow_tries_that_are_unanswered),
 		cmocka_unit_test(a_scanner_leaves_room_for_a_kind_that_fails_here),
 	};
 
