@@ -228,8 +228,7 @@ static void origin_http2_init(struct origin_shared *shared)
 		(struct h2_budget_conf){ .burst = ORIGIN_BUDGET, .per_s = ORIGIN_BUDGET };
 	limits.head.max_bytes = setup->limits.max_head_bytes;
 	limits.head.max_headers = requester_max_headers(&setup->limits);
-	/* Requests do not wait for the first SETTINGS, so late ones are a silence like any other.
-	 */
+	/* Requests do not wait for the first SETTINGS, so late ones count as a silence. */
 	limits.head_timeout_ms = MAX(setup->connect_timeout_ms, setup->silence_ms);
 	limits.idle_timeout_ms = setup->idle_timeout_ms;
 	limits.silence_ms = setup->silence_ms;
