@@ -386,7 +386,7 @@ static void on_key_sync_round(void *arg)
 	int64_t pause_ms = ROUND_MS;
 
 	key_copy_waits_check(sync);
-	if (sync->copy_waits)
+	if (!LIST_EMPTY(&sync->copy_waits))
 		pause_ms = KEY_SYNC_SOON_MS;
 	else if (is_resigning)
 		pause_ms = KEY_SYNC_SOON_MS + TABLE_COUNT(sync->zones) / 10;

@@ -8,7 +8,7 @@
 enum { COPY_TIMEOUT_MS = RPC_TIMEOUT_MS - 1000 }; /* an edge may have forwarded the request */
 
 struct key_copy_wait {
-	struct key_copy_wait *next;
+	LIST_ENTRY(key_copy_wait) link;
 	struct admin_deferred *response;
 	const struct synced_zone *zone;
 	mono_t deadline;
@@ -67,18 +67,17 @@ void key_sync_reply_when_copied(struct key_sync *sync, const char *name,
 		reply_not_copied(request, sync);
 		return;
 	}
-	*wait = (struct key_copy_wait){ sync->copy_waits, response, zone,
-					mono_add_ms(mono_read(), COPY_TIMEOUT_MS) };
-	sync->copy_waits = wait;
+	wait->response = response;
+	wait->zone = zone;
+	wait->deadline = mono_add_ms(mono_read(), COPY_TIMEOUT_MS);
+	LIST_INSERT_HEAD(&sync->copy_waits, wait, link);
 	KEY_PEERS_EACH (peer, sync)
 		peer->quiet_until = MONO_ZERO;
 }
 
-static void end_copy_wait(struct key_sync *sync, struct key_copy_wait **link, admin_fn reply)
+static void end_copy_wait(struct key_sync *sync, struct key_copy_wait *wait, admin_fn reply)
 {
-	struct key_copy_wait *wait = *link;
-
-	*link = wait->next;
+	LIST_REMOVE(wait, link);
 	if (sync->setup.daemon->admin) /* otherwise a binary upgrade has ended the request */
 		admin_complete(wait->response, reply, sync);
 	free(wait);
@@ -86,20 +85,20 @@ static void end_copy_wait(struct key_sync *sync, struct key_copy_wait **link, ad
 
 void key_copy_waits_check(struct key_sync *sync)
 {
-	struct key_copy_wait **link = &sync->copy_waits;
+	struct key_copy_wait *wait, *next;
 
-	while (*link) {
-		if (has_key_copy(sync, (*link)->zone))
-			end_copy_wait(sync, link, reply_copied);
-		else if (mono_before((*link)->deadline, loop_now(sync->setup.loop)))
-			end_copy_wait(sync, link, reply_not_copied);
-		else
-			link = &(*link)->next;
+	LIST_FOREACH_SAFE (wait, &sync->copy_waits, link, next) {
+		if (has_key_copy(sync, wait->zone))
+			end_copy_wait(sync, wait, reply_copied);
+		else if (mono_before(wait->deadline, loop_now(sync->setup.loop)))
+			end_copy_wait(sync, wait, reply_not_copied);
 	}
 }
 
 void key_copy_waits_cancel(struct key_sync *sync)
 {
-	while (sync->copy_waits)
-		end_copy_wait(sync, &sync->copy_waits, reply_not_copied);
+	struct key_copy_wait *wait, *next;
+
+	LIST_FOREACH_SAFE (wait, &sync->copy_waits, link, next)
+		end_copy_wait(sync, wait, reply_not_copied);
 }

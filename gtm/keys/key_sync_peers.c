@@ -143,7 +143,7 @@ static void request_index_page(struct key_peer *peer)
 	snprintf(target, sizeof(target), "/dnssec/index?from=%zu&known=%lld&own=%lld%s",
 		 json_object_size(json_object_get(peer->pages, "zones")),
 		 number_at(peer->index, "version"), (long long)peer->told_version,
-		 peer->sync->copy_waits ? "&awaited=1" : "");
+		 LIST_EMPTY(&peer->sync->copy_waits) ? "" : "&awaited=1");
 	if (!address_key_peer(peer, &to) || rpc_call_start(peer->sync->setup.daemon->rpc, &request,
 							   on_index_page, peer, &peer->poll) < 0)
 		end_index_poll(peer, 502);
@@ -155,7 +155,7 @@ static int64_t poll_gap_ms(const struct key_sync *sync)
 {
 	int64_t n_zones = TABLE_COUNT(sync->zones);
 
-	if (sync->copy_waits)
+	if (!LIST_EMPTY(&sync->copy_waits))
 		return KEY_SYNC_SOON_MS;
 	return n_zones > KEY_SYNC_BATCH_ZONES ? MIN(n_zones, (int64_t)POLL_MS) : 0;
 }
@@ -168,7 +168,7 @@ void key_peer_poll(struct key_peer *peer)
 	if (peer->poll || mono_before(now, peer->quiet_until))
 		return;
 	if (mono_before(now, peer->poll_at) && peer->told_version == sync->version &&
-	    !sync->copy_waits)
+	    LIST_EMPTY(&sync->copy_waits))
 		return;
 	peer->poll_at = mono_add_ms(now, POLL_MS);
 	peer->quiet_until = mono_add_ms(now, poll_gap_ms(sync));

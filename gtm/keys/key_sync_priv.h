@@ -69,10 +69,10 @@ struct key_sync {
 	struct synced_zone *zones; /* in order of addition */
 	int64_t version;           /* a hash of all that the index reports */
 	bool has_job, has_unread_zones;
-	bool has_synced;                  /* it has once known every key set of the cluster */
-	bool is_in_doubt;                 /* the other GTMs may have rolled keys without it */
-	int64_t contact_s;                /* when it last knew that they had not */
-	struct key_copy_wait *copy_waits; /* operators' changes that no other GTM has yet */
+	bool has_synced;                       /* it has once known every key set of the cluster */
+	bool is_in_doubt;                      /* the other GTMs may have rolled keys without it */
+	int64_t contact_s;                     /* when it last knew that they had not */
+	LIST_HEAD(, key_copy_wait) copy_waits; /* operators' changes that no other GTM has yet */
 	struct gtm_roster roster;
 	struct key_peer peers[GTM_ROSTER_MAX];
 };
