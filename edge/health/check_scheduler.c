@@ -118,7 +118,8 @@ static void on_check_result(const struct check_result *result, void *arg)
 	if (result->passed)
 		sched->passed_at = sched->begun_at;
 	sched->checked_s = loop_wall_s(loop);
-	sched->took_us = mono_diff_us(loop_now(loop), sched->begun_at);
+	/* The turn may have begun before the response arrived. */
+	sched->took_us = mono_diff_us(mono_read(), sched->begun_at);
 	snprintf(sched->reason, sizeof(sched->reason), "%s", result->reason);
 	warn_certificate_expiry(sched, result->certificate_until_s);
 	bool changed = health_update(&sched->health, result->passed, conf->rise, conf->fall);
