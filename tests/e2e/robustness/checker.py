@@ -29,13 +29,13 @@ def _faults(history, start: float, end: float) -> list:
     return [fault for fault in history.of("fault") if fault.overlaps(start, end)]
 
 
-def gtm_faults(history, start: float, end: float) -> list:
+def _gtm_faults(history, start: float, end: float) -> list:
     return [fault for fault in _faults(history, start, end) if any(host.startswith("gtm") for host in fault.hosts)]
 
 
 def _stops_replication(history, start: float, end: float) -> list:
     """TSIG allows clocks to differ by 300 s."""
-    return [fault for fault in gtm_faults(history, start, end) if fault.name != "clock_step" or abs(fault.step_s) > 300]
+    return [fault for fault in _gtm_faults(history, start, end) if fault.name != "clock_step" or abs(fault.step_s) > 300]
 
 
 def _last_snapshot(history, event):
@@ -78,7 +78,7 @@ def purged_body(history):
 
 def valid_dns(history):
     for event in history.of("validation_failure"):
-        if not (UNANSWERED.search(event.reason) and gtm_faults(history, event.start - RECOVERY_S, event.end)):
+        if not (UNANSWERED.search(event.reason) and _gtm_faults(history, event.start - RECOVERY_S, event.end)):
             yield str(event)
     for event in history.succeeded("lookup"):
         pattern = r"10\.[123]\.0\.\d" if event.name in SERVICES else {
@@ -174,7 +174,7 @@ def durable_evictions(history):
         later = [snapshot for snapshot in history.succeeded("snapshot") if snapshot.start > eviction.end]
         yield from (f"{eviction.host} is a member at {snapshot.end:.0f} s" for snapshot in later if eviction.host in snapshot.members)
         known_at = eviction.end  # by all GTMs
-        for fault in gtm_faults(history, eviction.start - RECOVERY_S, math.inf):
+        for fault in _gtm_faults(history, eviction.start - RECOVERY_S, math.inf):
             if fault.start < known_at:
                 known_at = max(known_at, fault.end + RECOVERY_S)
         yield from (f"DNS has an evicted edge: {event}" for event in history.of("request")
@@ -236,7 +236,7 @@ def _can_be_served(history, event) -> bool:
     members -= {eviction.host for eviction in history.of("eviction") if eviction.start < event.end}
     partitioned = {host for fault in faults if fault.name == "partition" for host in fault.hosts}
     if any(fault.name in OUTAGES for fault in faults) or any(
-            fault.name == "partition" and not fault.spares_dns for fault in gtm_faults(history, since, event.end)):
+            fault.name == "partition" and not fault.spares_dns for fault in _gtm_faults(history, since, event.end)):
         return False
     healthy = members - partitioned - {host for fault in _harmful(history, event) for host in fault.hosts}
     drained = tuple(drain.name for drain in history.of("drain") if drain.overlaps(since, event.end))
@@ -330,7 +330,7 @@ def _may_order_again(history, order, again) -> bool:
 
     An evicted edge and a replaced process neither finish their orders nor answer challenges."""
     return bool(_edge_faults(history, order.start, again.start)
-                or [fault for fault in gtm_faults(history, order.start - RECOVERY_S, again.start) if fault.name not in HARMLESS]
+                or [fault for fault in _gtm_faults(history, order.start - RECOVERY_S, again.start) if fault.name not in HARMLESS]
                 or [event for event in history.of("eviction", "upgrade")
                     if not event.host.startswith("gtm") and event.overlaps(order.start - 2 * TTL_S, again.start)])
 
@@ -365,7 +365,7 @@ def honest_status(history):
         return sum(errors) > len(errors) / 10
 
     for status in history.succeeded("status"):
-        if any(0 <= status.start - fault.end < SERVFAIL_CACHED_S for fault in gtm_faults(history, 0, status.start)):
+        if any(0 <= status.start - fault.end < SERVFAIL_CACHED_S for fault in _gtm_faults(history, 0, status.start)):
             continue
         if not status.problems and all(is_failing(status.start - ago) for ago in range(0, STATUS_S + 1, 5)):
             yield str(status)
