@@ -15,6 +15,7 @@
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/guard/file_url_refresh.h"
 #include "edge/log/variables.h"
+#include "edge/outcome/repeat_budget.h"
 #include "edge/rescue/send_accept_budget.h"
 
 enum { RETERR_BYTES = 256 };
@@ -161,6 +162,7 @@ static void edge_config_free(struct snapshot *snapshot)
 	free(config->listener_guards);
 	request_rate_free(config->demand);
 	free(config->brownouts);
+	free(config->repeat_budgets);
 	map_set_free(config->maps);
 	for (size_t i = 0; config->guards && i < config->edge->n_guards; i++)
 		guard_free(config->guards[i]);
@@ -575,6 +577,8 @@ static int compile_sections(struct edge_config *config, const struct edge_config
 		r = request_rate_new(config->edge->n_services, &config->demand);
 	if (r == 0)
 		r = brownouts_new(config->edge->n_services, &config->brownouts);
+	if (r == 0)
+		r = repeat_budgets_new(config->edge->n_services, &config->repeat_budgets);
 	if (r == 0 && conf_n_errors(config->conf) == 0)
 		r = compile_services(config);
 	if (r < 0 || !config->services)

@@ -23,6 +23,7 @@ struct edge_config {
 	struct service_map *services;
 	struct brownout *brownouts;             /* per service: faults that a drill injects */
 	struct request_rate *demand;            /* per service: the workers' request counts */
+	struct repeat_budget *repeat_budgets;   /* per service */
 	struct map_set *maps;                   /* NULL without `maps` */
 	struct error_pages **error_pages;       /* global, then per service; NULL: none */
 	struct access_log_rules *logs;          /* per access log */

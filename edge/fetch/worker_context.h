@@ -56,9 +56,10 @@ struct worker_config {
 	struct error_pages *const *error_pages;   /* the edge's, then each service's; NULL: none */
 	const struct service_conf *service_confs; /* per service */
 	size_t n_services;
-	const struct brownout *brownouts;   /* per service */
-	_Atomic uint32_t *request_rates;    /* per service: edge/log/request_rate.h */
-	struct outcome_rate *outcome_rates; /* owned; per service and outcome_class */
+	const struct brownout *brownouts;     /* per service */
+	_Atomic uint32_t *request_rates;      /* per service: edge/log/request_rate.h */
+	struct outcome_rate *outcome_rates;   /* owned; per service and outcome_class */
+	struct repeat_budget *repeat_budgets; /* per service */
 	uint64_t *n_finished; /* owned; per service, as in open_traffic_list; may be NULL */
 	struct metric_block **service_metrics; /* owned; per service; NULL until it is needed */
 	size_t n_service_metrics;

@@ -5,10 +5,8 @@
  */
 #include "edge/outcome/outcome_recorder.h"
 
-#include <math.h>
 #include <string.h>
 
-#include "cluster/model/rules.h"
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
@@ -61,46 +59,23 @@ void outcome_recorder_fini(struct outcome_recorder *recorder)
 		loop_timer_stop(&recorder->flush);
 }
 
-/* Slow repeats all start before the first has failed, and traffic may fall. Neither may end
- * repeats for long. */
-static void repay_debts(struct outcome_rate *rate)
+uint32_t outcome_rate_add(struct outcome_rate *rate, uint32_t second)
 {
-	float earned = (float)rate->n * REPEAT_BUDGET_PCT / 100;
+	uint32_t n_past = 0;
 
-	for (size_t i = 0; i < ARRAY_LEN(rate->debts); i++)
-		rate->debts[i] = fminf(fmaxf(rate->debts[i] - earned, 0),
-				       FREE_FAILED_REPEATS + MAX_REPEAT_DEBT_S * earned);
-}
-
-void outcome_rate_add(struct outcome_rate *rate, uint32_t second)
-{
 	if (second != rate->second) {
-		repay_debts(rate);
+		n_past = rate->n;
 		rate->n_before = second == rate->second + 1 ? rate->n : 0;
 		rate->n = 0;
 		rate->second = second;
 	}
 	rate->n++;
+	return n_past;
 }
 
-bool outcome_rate_allows_repeat(const struct outcome_rate *rate, bool has_worked)
+float outcome_recorder_selects(const struct outcome_recorder *recorder,
+			       const struct outcome_rate *rate, struct rng *rng)
 {
-	float per_second = (float)MAX(rate->n, rate->n_before) * REPEAT_BUDGET_PCT / 100;
-
-	return !RULE(repeat_budget) || rate->debts[has_worked] < FREE_FAILED_REPEATS + per_second;
-}
-
-void outcome_rate_add_failed_repeat(struct outcome_rate *rate, bool has_worked)
-{
-	rate->debts[has_worked]++;
-}
-
-float outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
-			       struct rng *rng)
-{
-	uint32_t second = (uint32_t)(loop_now(recorder->flush.loop).ns / (MS_PER_S * NS_PER_MS));
-
-	outcome_rate_add(rate, second);
 	/* Each worker takes its part of the samples, but at least the minimum. */
 	uint64_t n_parts =
 		MIN(recorder->shared->n_workers, (size_t)ERROR_SAMPLES_PER_S / MIN_SAMPLES_PER_S);

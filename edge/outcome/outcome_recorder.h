@@ -34,22 +34,17 @@ struct outcome_recorder {
 /* One worker's request counts for one service and class. */
 struct outcome_rate { /* starts zeroed */
 	uint32_t second, n, n_before;
-	/* Of OUTCOME_ORIGIN: failed repeats that later requests have not made up for. Kinds that
-	 * have never worked, like a scanner's, cannot use up the budget of the others. */
-	float debts[2];
 };
 
-/* Counts a request. */
-void outcome_rate_add(struct outcome_rate *rate, uint32_t second);
-bool outcome_rate_allows_repeat(const struct outcome_rate *rate, bool has_worked);
-void outcome_rate_add_failed_repeat(struct outcome_rate *rate, bool has_worked);
+/* Counts a request. The first of a second returns the count that it ends; others return 0. */
+uint32_t outcome_rate_add(struct outcome_rate *rate, uint32_t second);
 
 void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *shared,
 			   struct loop *loop, struct mailbox *control);
 void outcome_recorder_fini(struct outcome_recorder *recorder);
-/* Counts a request. Returns 0 unless it is sampled, and else how many requests it stands for. */
-float outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
-			       struct rng *rng);
+/* Returns 0 unless the request just counted is sampled, and else how many it stands for. */
+float outcome_recorder_selects(const struct outcome_recorder *recorder,
+			       const struct outcome_rate *rate, struct rng *rng);
 /* A full batch drops the sample. */
 void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcome_sample *sample);
 /* An origin that got the request at `sent_at` has died. */

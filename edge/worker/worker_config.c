@@ -195,6 +195,7 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.n_services = edge->n_services,
 		.n_finished = calloc(edge->n_services + 1, sizeof(uint64_t)),
 		.brownouts = config->brownouts,
+		.repeat_budgets = config->repeat_budgets,
 		.request_rates = request_rate_counters(config->demand),
 		.outcome_rates = calloc(edge->n_services * N_OUTCOME_CLASSES + 1,
 					sizeof(struct outcome_rate)),

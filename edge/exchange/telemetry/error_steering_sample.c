@@ -19,6 +19,7 @@
 #include "edge/exchange/telemetry/fatal_request.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/grpc_status.h"
+#include "edge/outcome/repeat_budget.h"
 #include "edge/rescue/rescue_header.h"
 #include "edge/rescue/target_selection.h"
 
@@ -96,6 +97,11 @@ static struct outcome_rate *outcome_rate_of(const struct exchange *x, enum outco
 	return &x->config->outcome_rates[exchange_service_at(x) * N_OUTCOME_CLASSES + class];
 }
 
+static struct repeat_budget *repeat_budget_of(const struct exchange *x)
+{
+	return &x->config->repeat_budgets[exchange_service_at(x)];
+}
+
 /* 0: the request is not sampled. */
 static float sampled_weight(struct exchange *x, enum outcome_class class)
 {
@@ -104,8 +110,12 @@ static float sampled_weight(struct exchange *x, enum outcome_class class)
 	/* Another edge has picked it because it fails, and counts the result itself. */
 	if (x->rescue_header && x->rescue_header->is_experiment)
 		return 0;
-	float weight =
-		outcome_recorder_selects(x->ctx->outcomes, outcome_rate_of(x, class), &x->ctx->rng);
+	struct outcome_rate *rate = outcome_rate_of(x, class);
+	uint32_t n_past = outcome_rate_add(rate, mono_whole_seconds(loop_now(x->ctx->loop)));
+
+	if (n_past && class == OUTCOME_ORIGIN)
+		repeat_budget_earn(repeat_budget_of(x), n_past, rate->second);
+	float weight = outcome_recorder_selects(x->ctx->outcomes, rate, &x->ctx->rng);
 	return weight > 0 && !x->is_probe ? weight : 0;
 }
 
@@ -444,8 +454,8 @@ bool outcome_allows_repeat(const struct exchange *x)
 {
 	if (outcome_order(x).course == COURSE_BACK_OFF)
 		return false;
-	return outcome_rate_allows_repeat(outcome_rate_of(x, OUTCOME_ORIGIN),
-					  outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
+	return repeat_budget_allows(repeat_budget_of(x), outcome_rate_of(x, OUTCOME_ORIGIN)->n,
+				    outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
 }
 
 void outcome_on_repeat(struct exchange *x, unsigned status)
@@ -466,8 +476,7 @@ void outcome_on_repeat(struct exchange *x, unsigned status)
 
 void outcome_on_failed_repeat(struct exchange *x)
 {
-	outcome_rate_add_failed_repeat(outcome_rate_of(x, OUTCOME_ORIGIN),
-				       outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
+	repeat_budget_add_failure(repeat_budget_of(x), outcome_peak_ms(x) != PATH_TIME_UNKNOWN);
 }
 
 void outcome_on_repeat_end(struct exchange *x, enum outcome_repeat result)

@@ -11,6 +11,7 @@
 #include "core/base/rng.h"
 #include "edge/log/request_rate.h"
 #include "edge/outcome/outcome_recorder.h"
+#include "edge/outcome/repeat_budget.h"
 #include "gtm/policy/active_passive.h"
 #include "tests/sim/health/world.h"
 
@@ -33,6 +34,7 @@ _Static_assert(sizeof(struct request_state) <= sizeof((struct request){}.note), 
 struct edge_state {
 	struct outcomes shared;
 	struct outcome_rate rates[N_OUTCOME_CLASSES];
+	struct repeat_budget repeats;
 	struct rng rng;
 	uint32_t service;
 	int region;
@@ -110,7 +112,10 @@ static void add_sample(const struct world *w, struct edge_state *h,
 static float sampled_weight(const struct world *w, struct edge_state *h,
 			    const struct request *request, enum outcome_class class)
 {
-	outcome_rate_add(&h->rates[class], (uint32_t)w->now_s);
+	uint32_t n_past = outcome_rate_add(&h->rates[class], (uint32_t)w->now_s);
+
+	if (n_past && class == OUTCOME_ORIGIN)
+		repeat_budget_earn(&h->repeats, n_past, (uint32_t)w->now_s);
 	double n = MAX(h->rates[class].n, h->rates[class].n_before);
 
 	if (n <= ERROR_SAMPLES_PER_S)
@@ -327,8 +332,8 @@ static bool may_repeat(struct edge_state *h, struct request *request, const stru
 		return RULE(repeat_late_reads) || local->status;
 	if (!local->status || order.course == COURSE_BACK_OFF)
 		return false;
-	return outcome_rate_allows_repeat(&h->rates[OUTCOME_ORIGIN],
-					  peak_ms(h, request) != PATH_TIME_UNKNOWN);
+	return repeat_budget_allows(&h->repeats, h->rates[OUTCOME_ORIGIN].n,
+				    peak_ms(h, request) != PATH_TIME_UNKNOWN);
 }
 
 int edge_health_repeat(struct world *w, struct member *edge, struct request *request,
@@ -414,8 +419,7 @@ static void end_repeat(struct world *w, struct edge_state *h, struct request *re
 		return;
 	state->has_ended_repeat = true;
 	if (result == REPEAT_FAILED)
-		outcome_rate_add_failed_repeat(&h->rates[OUTCOME_ORIGIN],
-					       peak_ms(h, request) != PATH_TIME_UNKNOWN);
+		repeat_budget_add_failure(&h->repeats, peak_ms(h, request) != PATH_TIME_UNKNOWN);
 	send_sample(w, h, request, &state->tracker, result);
 }
 
