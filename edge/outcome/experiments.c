@@ -69,16 +69,27 @@ static bool often_fails(const struct experiments *all, const struct experiment *
 	return one->here.n_failed > KIND_FAILURES && 100 * tries_share(one->here) > TOLERATED_PCT;
 }
 
+/* An origin has failed such requests there, and nothing has made up for it. */
+static bool fails_there_too(const struct experiment *one)
+{
+	return one->was_run && one->odds < 0;
+}
+
 /* Wald's sequential test. A failure there counts against the other region by a fixed amount. A
  * success counts for it, and the more so the more such requests fail here. */
-static void count_there(struct experiment *one, enum outcome_repeat result)
+static void count_there(const struct experiments *all, struct experiment *one,
+			enum outcome_repeat result)
 {
 	float here = fminf(tries_share(one->here), MOST_PCT / 100.0F);
 
 	if (result == REPEAT_SERVED) {
 		one->odds += logf((1 - here / CLEARLY_BETTER) / (1 - here)) / logf(CLEARLY_BETTER);
 	} else {
-		one->odds -= 1;
+		/* Once other kinds have failed there, the first failure of this one suffices. */
+		bool is_expected =
+			RULE(kinds_fail_alike) && fails_there_too(&all->service) && one->odds <= 0;
+
+		one->odds -= is_expected ? REPEAT_FAILURES : 1;
 		one->was_run |= result == REPEAT_FAILED;
 	}
 	if (one->odds >= MAX_ODDS)
@@ -94,12 +105,6 @@ static bool is_refuted(const struct experiment *one)
 static bool is_proven_better(const struct experiment *one)
 {
 	return one->odds >= PROOF_ODDS;
-}
-
-/* An origin has failed such requests there, and nothing has made up for it. */
-static bool fails_there_too(const struct experiment *one)
-{
-	return one->was_run && one->odds < 0;
 }
 
 /* ---- orders ---- */
@@ -164,13 +169,26 @@ static bool awaits_slow_answers(const struct experiments *all, const struct expe
 	return RULE(await_slow_answers) && all->second < one->due_at;
 }
 
+static void grant_requests(struct experiments *all, struct experiment *one, uint8_t n)
+{
+	one->granted_at = all->second;
+	orders_grant(all->orders, one->key, n);
+}
+
+/* A request that hangs shows nothing until it stalls. */
+static bool awaits_granted(const struct experiments *all, const struct experiment *one)
+{
+	if (!one->granted_at || orders_has_grant(all->orders, one->key))
+		return false;
+	return all->second <= one->granted_at + late_s(one);
+}
+
 static void begin_trying(struct experiments *all, struct experiment *one)
 {
 	one->course = COURSE_TRYING;
 	one->due_at = all->second + late_s(one);
-	one->granted_at = all->second;
 	publish_order(all, one);
-	orders_grant(all->orders, one->key, REPEAT_FAILURES);
+	grant_requests(all, one, REPEAT_FAILURES);
 }
 
 static void begin_away(struct experiments *all, struct experiment *one)
@@ -198,6 +216,19 @@ static void begin_back_off(struct experiments *all, struct experiment *one)
 	if (RULE(ask_again_soon) && !one->was_run)
 		max_s = DECLINED_BACK_OFF_S;
 	one->due_at = all->second + wait_s(all, one, max_s);
+}
+
+/* The tries of the service have stood for the kinds that were waiting for theirs. */
+static void back_off_together(struct experiments *all)
+{
+	for (struct experiment *one = all->kinds; one < all->kinds + EXPERIMENT_KINDS; one++) {
+		if (one->course != COURSE_TRYING || one->odds > 0)
+			continue;
+		one->odds = all->service.odds;
+		one->was_run |= all->service.was_run;
+		begin_back_off(all, one);
+		publish_order(all, one);
+	}
 }
 
 /* One more failure there renews the back-off. */
@@ -364,7 +395,7 @@ static void count_here(struct experiments *all, struct experiment *one,
 	one->n_in_run = trouble == TROUBLE_NONE ? 0 : one->n_in_run + 1;
 	tries_add(&one->here, trouble != TROUBLE_NONE);
 	if (sample->repeat != REPEAT_NONE && trouble != TROUBLE_NONE)
-		count_there(one, sample->repeat);
+		count_there(all, one, sample->repeat);
 	set_course(all, one, trouble != TROUBLE_NONE);
 	/* Background errors must not weigh on the next fault. */
 	if (one->here.n >= HERE_MEMORY - 1 && one->here.n_failed < 1 && is_long_home(all, one))
@@ -494,8 +525,10 @@ static void count_forwarded(struct experiments *all, struct experiment *one,
 	one->seen_at = all->second;
 	if (one->course == COURSE_TRYING)
 		one->granted_at = 0;
-	count_there(one, result_there(one, sample));
+	count_there(all, one, result_there(one, sample));
 	set_course(all, one, false);
+	if (RULE(back_off_together) && is_service(all, one) && one->course == COURSE_BACK_OFF)
+		back_off_together(all);
 	if (one->course == COURSE_TRYING && !awaits_slow_answers(all, one) &&
 	    result_there(one, sample) == REPEAT_SERVED)
 		orders_grant(all->orders, one->key, EXPERIMENT_REQUESTS);
@@ -532,19 +565,12 @@ static bool may_try_here(const struct experiments *all, const struct experiment 
 	return trial_is_due(all, one);
 }
 
-/* A trial that hangs shows nothing until it stalls. Only one that a repeat covers may overlap it.
- */
 static void grant_trial(struct experiments *all, struct experiment *one)
 {
-	if (orders_has_grant(all->orders, one->key)) {
-		one->granted_at = all->second;
+	/* Only a trial that a repeat covers may overlap another. */
+	if (RULE(one_trial_at_a_time) && !one->has_safe && awaits_granted(all, one))
 		return;
-	}
-	if (RULE(one_trial_at_a_time) && !one->has_safe && one->granted_at &&
-	    all->second <= one->granted_at + late_s(one))
-		return;
-	one->granted_at = all->second;
-	orders_grant(all->orders, one->key, 1);
+	grant_requests(all, one, 1);
 }
 
 static void grant_tries(struct experiments *all, struct experiment *one)
@@ -554,15 +580,11 @@ static void grant_tries(struct experiments *all, struct experiment *one)
 		orders_grant(all->orders, one->key, 0);
 		return;
 	}
-	bool is_awaited = one->granted_at && !orders_has_grant(all->orders, one->key) &&
-			  all->second <= one->granted_at + late_s(one);
-
 	/* Reads that are as slow there would all leave before the first result. Writes do not wait,
 	 * because each one that stays fails. */
-	if (is_awaited && !one->has_unsafe)
+	if (!one->has_unsafe && awaits_granted(all, one))
 		return;
-	one->granted_at = all->second;
-	orders_grant(all->orders, one->key, REPEAT_FAILURES);
+	grant_requests(all, one, REPEAT_FAILURES);
 }
 
 /* Returns false if it has ended. */

@@ -175,19 +175,47 @@ static void writes_return_although_the_reads_have_stopped(void **state)
 	assert_all_return(e);
 }
 
+static int count_forwarded_writes(int failing_pct, uint64_t seed)
+{
+	EDGE e = edge_new();
+
+	rng_seed(&e->rng, seed);
+	fail_all(e, failing_pct / 100.0, failing_pct / 100.0);
+	pass(e, 600);
+	int n = KIND(e, ORDER)->n_there;
+
+	if (failing_pct == 100)
+		assert_in_range(KIND(e, PAGE)->n_there, 1, 12000 / 100);
+	assert_all_return(e);
+	return n;
+}
+
+/* One run says little: where few requests fail, the other region may look better by chance. */
 static void a_fault_everywhere_sends_few_requests_away(void **state)
 {
 	(void)state;
-	for (int pct = 25; pct <= 100; pct += 25) {
-		EDGE e = edge_new();
+	enum { N_RUNS = 20 };
 
-		fail_all(e, pct / 100.0, pct / 100.0);
-		pass(e, 600);
-		assert_in_range(KIND(e, ORDER)->n_there, 0, 1200 / 10);
-		if (pct == 100)
-			assert_in_range(KIND(e, PAGE)->n_there, 1, 12000 / 100);
-		assert_all_return(e);
+	for (int pct = 25; pct <= 100; pct += 25) {
+		int n = 0;
+
+		for (uint64_t seed = 1; seed <= N_RUNS; seed++)
+			n += count_forwarded_writes(pct, seed);
+		assert_in_range(n / N_RUNS, 0, 1200 / 10);
 	}
+}
+
+static void one_try_suffices_after_another_kind_has_failed_there(void **state)
+{
+	(void)state;
+	EDGE e = edge_new();
+	struct kind *cart = KIND(e, CART), *order = KIND(e, ORDER);
+
+	cart->fails_here = cart->fails_there = 1;
+	pass(e, 1);
+	order->fails_here = order->fails_there = 1;
+	pass(e, 3);
+	assert_int_equal(order->n_there, 1);
 }
 
 static void forwarding_begins_when_the_other_region_has_recovered(void **state)
@@ -296,6 +324,25 @@ static void only_writes_follow_tries_that_are_unanswered(void **state)
 	assert_in_range(count_unanswered_tries(ORDER), 10, 20);
 }
 
+static void the_failed_tries_of_the_service_stand_for_its_kinds(void **state)
+{
+	(void)state;
+	EDGE e = edge_new();
+	struct outcome_sample sample = { SERVICE, .weight = 1, .result = OUTCOME_ERROR };
+
+	for (uint32_t i = 0; i < 8 * N_KINDS; i++) {
+		sample.kind = 2 + 2 * (i % N_KINDS);
+		sample.network = 2 * i + 1;
+		(void)experiments_add(&e->experiments, &sample, sample.kind, TROUBLE_UNUSUAL);
+	}
+	fail_all(e, 1, 1);
+	for (int i = 0; i < 2; i++)
+		request(e, ORDER, KIND(e, ORDER));
+	assert_int_equal(KIND(e, ORDER)->n_there, 2);
+	assert_int_equal(orders_find(&e->orders, (struct order_keys){ SERVICE, CART, 0 }).course,
+			 COURSE_BACK_OFF);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -304,10 +351,12 @@ int main(void)
 		cmocka_unit_test(failing_reads_spare_the_writes_of_a_failing_service),
 		cmocka_unit_test(writes_return_although_the_reads_have_stopped),
 		cmocka_unit_test(a_fault_everywhere_sends_few_requests_away),
+		cmocka_unit_test(one_try_suffices_after_another_kind_has_failed_there),
 		cmocka_unit_test(forwarding_begins_when_the_other_region_has_recovered),
 		cmocka_unit_test(forwarding_ends_when_the_other_region_fails_too),
 		cmocka_unit_test(background_errors_forward_no_write),
 		cmocka_unit_test(orders_end_with_the_traffic_or_the_service),
+		cmocka_unit_test(the_failed_tries_of_the_service_stand_for_its_kinds),
 		cmocka_unit_test(only_writes_follow_tries_that_are_unanswered),
 		cmocka_unit_test(a_scanner_leaves_room_for_a_kind_that_fails_here),
 	};
