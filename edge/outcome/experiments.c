@@ -84,13 +84,14 @@ static void count_there(const struct experiments *all, struct experiment *one,
 
 	if (result == REPEAT_SERVED) {
 		one->odds += logf((1 - here / CLEARLY_BETTER) / (1 - here)) / logf(CLEARLY_BETTER);
-	} else {
-		/* Once other kinds have failed there, the first failure of this one suffices. */
-		bool is_expected =
-			RULE(kinds_fail_alike) && fails_there_too(&all->service) && one->odds <= 0;
+	} else if (result == REPEAT_FAILED) {
+		/* While the service's requests fail there, one more failure suffices. */
+		bool is_expected = RULE(kinds_fail_alike) && fails_there_too(&all->service);
 
-		one->odds -= is_expected ? REPEAT_FAILURES : 1;
-		one->was_run |= result == REPEAT_FAILED;
+		one->odds -= is_expected && one->odds <= 0 ? REPEAT_FAILURES : 1;
+		one->was_run = true;
+	} else {
+		one->odds -= 1;
 	}
 	if (one->odds >= MAX_ODDS)
 		one->was_run = false;
@@ -218,14 +219,17 @@ static void begin_back_off(struct experiments *all, struct experiment *one)
 	one->due_at = all->second + wait_s(all, one, max_s);
 }
 
-/* The tries of the service have stood for the kinds that were waiting for theirs. */
+/* The failed tries of the service stand for the kinds that were waiting for theirs. They do so only
+ * once, because a frequent kind takes most of them. */
 static void back_off_together(struct experiments *all)
 {
 	for (struct experiment *one = all->kinds; one < all->kinds + EXPERIMENT_KINDS; one++) {
-		if (one->course != COURSE_TRYING || one->odds > 0)
+		if (one->course != COURSE_TRYING || one->was_refuted)
+			continue;
+		if (one->odds > 0)
 			continue;
 		one->odds = all->service.odds;
-		one->was_run |= all->service.was_run;
+		one->was_run = true;
 		begin_back_off(all, one);
 		publish_order(all, one);
 	}
@@ -525,12 +529,15 @@ static void count_forwarded(struct experiments *all, struct experiment *one,
 	one->seen_at = all->second;
 	if (one->course == COURSE_TRYING)
 		one->granted_at = 0;
-	count_there(all, one, result_there(one, sample));
+	enum outcome_repeat result = result_there(one, sample);
+
+	count_there(all, one, result);
 	set_course(all, one, false);
-	if (RULE(back_off_together) && is_service(all, one) && one->course == COURSE_BACK_OFF)
+	if (RULE(back_off_together) && is_service(all, one) && one->course == COURSE_BACK_OFF &&
+	    result == REPEAT_FAILED)
 		back_off_together(all);
 	if (one->course == COURSE_TRYING && !awaits_slow_answers(all, one) &&
-	    result_there(one, sample) == REPEAT_SERVED)
+	    result == REPEAT_SERVED)
 		orders_grant(all->orders, one->key, EXPERIMENT_REQUESTS);
 }
 
@@ -567,6 +574,10 @@ static bool may_try_here(const struct experiments *all, const struct experiment 
 
 static void grant_trial(struct experiments *all, struct experiment *one)
 {
+	if (orders_has_grant(all->orders, one->key)) {
+		one->granted_at = all->second;
+		return;
+	}
 	/* Only a trial that a repeat covers may overlap another. */
 	if (RULE(one_trial_at_a_time) && !one->has_safe && awaits_granted(all, one))
 		return;

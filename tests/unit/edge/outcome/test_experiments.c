@@ -324,23 +324,43 @@ static void only_writes_follow_tries_that_are_unanswered(void **state)
 	assert_in_range(count_unanswered_tries(ORDER), 10, 20);
 }
 
-static void the_failed_tries_of_the_service_stand_for_its_kinds(void **state)
+/* All kinds fail here, and ORDER takes the service's tries. Returns the course of CART. */
+static enum course try_for_the_service(struct edge *e)
 {
-	(void)state;
-	EDGE e = edge_new();
 	struct outcome_sample sample = { SERVICE, .weight = 1, .result = OUTCOME_ERROR };
+	const struct order_keys cart = { SERVICE, CART, 0 };
 
 	for (uint32_t i = 0; i < 8 * N_KINDS; i++) {
 		sample.kind = 2 + 2 * (i % N_KINDS);
 		sample.network = 2 * i + 1;
 		(void)experiments_add(&e->experiments, &sample, sample.kind, TROUBLE_UNUSUAL);
 	}
+	assert_true(order_is_of_service(orders_find(&e->orders, cart)));
 	fail_all(e, 1, 1);
 	for (int i = 0; i < 2; i++)
 		request(e, ORDER, KIND(e, ORDER));
-	assert_int_equal(KIND(e, ORDER)->n_there, 2);
-	assert_int_equal(orders_find(&e->orders, (struct order_keys){ SERVICE, CART, 0 }).course,
-			 COURSE_BACK_OFF);
+	assert_int_equal(e->experiments.service.course, COURSE_BACK_OFF);
+	return orders_find(&e->orders, cart).course;
+}
+
+static void the_failed_tries_of_the_service_stand_once_for_its_kinds(void **state)
+{
+	(void)state;
+	EDGE e = edge_new();
+
+	assert_int_equal(try_for_the_service(e), COURSE_BACK_OFF);
+	for (int i = 0; i < 5; i++)
+		(void)experiments_advance(&e->experiments);
+	assert_int_equal(try_for_the_service(e), COURSE_TRYING);
+}
+
+static void declined_tries_of_the_service_stand_for_no_kind(void **state)
+{
+	(void)state;
+	EDGE e = edge_new();
+
+	KIND(e, ORDER)->is_declined = true;
+	assert_int_equal(try_for_the_service(e), COURSE_TRYING);
 }
 
 int main(void)
@@ -356,7 +376,8 @@ int main(void)
 		cmocka_unit_test(forwarding_ends_when_the_other_region_fails_too),
 		cmocka_unit_test(background_errors_forward_no_write),
 		cmocka_unit_test(orders_end_with_the_traffic_or_the_service),
-		cmocka_unit_test(the_failed_tries_of_the_service_stand_for_its_kinds),
+		cmocka_unit_test(the_failed_tries_of_the_service_stand_once_for_its_kinds),
+		cmocka_unit_test(declined_tries_of_the_service_stand_for_no_kind),
 		cmocka_unit_test(only_writes_follow_tries_that_are_unanswered),
 		cmocka_unit_test(a_scanner_leaves_room_for_a_kind_that_fails_here),
 	};
