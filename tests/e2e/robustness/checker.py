@@ -169,10 +169,17 @@ def durable_revisions(history):
             yield f"at {snapshot.end:.0f} s, members serve {served}, not version {version} and certificate {certificate}"
 
 
+def _members(snapshot) -> list[str]:
+    """A snapshot ends at the first problem, such as the drain that precedes an eviction."""
+    if not snapshot.error:
+        return snapshot.members
+    return [member for problem in getattr(snapshot, "problems", []) for member in problem.get("members", [])]
+
+
 def durable_evictions(history):
     for eviction in history.succeeded("eviction"):
-        later = [snapshot for snapshot in history.succeeded("snapshot") if snapshot.start > eviction.end]
-        yield from (f"{eviction.host} is a member at {snapshot.end:.0f} s" for snapshot in later if eviction.host in snapshot.members)
+        later = [snapshot for snapshot in history.of("snapshot") if snapshot.start > eviction.end]
+        yield from (f"{eviction.host} is a member at {snapshot.end:.0f} s" for snapshot in later if eviction.host in _members(snapshot))
         known_at = eviction.end  # by all GTMs
         for fault in _gtm_faults(history, eviction.start - RECOVERY_S, math.inf):
             if fault.start < known_at:
