@@ -25,7 +25,7 @@ bool fact_is_urgent(uint32_t key)
 	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_GEOFENCES) ||
 	       key == fact_record_key(RECORD_PRIMARY) || key == fact_record_key(RECORD_TAKEOVER) ||
 	       key == fact_record_key(RECORD_ORIGIN_DRAINS) ||
-	       key == fact_record_key(RECORD_POISON);
+	       key == fact_record_key(RECORD_ROSTER) || key == fact_record_key(RECORD_POISON);
 }
 
 bool fact_is_progress(uint32_t key)

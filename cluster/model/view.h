@@ -253,8 +253,9 @@ struct view {
 	struct view_member *members; /* sorted by id; includes tombstones */
 	size_t n_members;
 	/* Forgotten members follow the others in `members`, also sorted by id. They have only an
-	 * id, name, region, roles, state, incarnation, gossip address and `has_secrets`, which has
-	 * all bits set unless the member has left recently and may return. */
+	 * id, name, region, roles, state, incarnation, gossip address, RECORD_ROSTER and
+	 * `has_secrets`, which has all bits set unless the member has left recently and may return.
+	 */
 	size_t n_forgotten;
 	bool is_regional;   /* a local member's view: it lists only the edges of its region */
 	bool is_incomplete; /* a large region's summary has not fully arrived */

@@ -241,9 +241,28 @@ static void follow_members(json_t *part, const struct view *view, int64_t now_s)
 	}
 }
 
+/* Also those of dead and replaced GTMs, which the edges still relay. They tell a restored GTM who
+ * has joined since its backup. */
+static void merge_published_rosters(const struct view *view, int64_t now_s)
+{
+	const size_t n = view->n_members + view->n_forgotten;
+	uint64_t hash = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (view->members[i].records[RECORD_ROSTER].len)
+			hash = hash_fixed(view->members[i].records[RECORD_ROSTER], hash);
+	}
+	if (hash == roster.records_hash)
+		return;
+	roster.records_hash = hash;
+	for (size_t i = 0; i < n; i++) {
+		if (!member_ids_contain(view->evicted, &view->members[i].id))
+			merge_roster(roster.table, view->members[i].records[RECORD_ROSTER], now_s);
+	}
+}
+
 static void follow_view(const struct view *view, int64_t now_s)
 {
-	uint64_t hash = 0;
 	char ip[IP_TEXT_MAX];
 
 	for (size_t i = 0; i < view->n_members; i++) {
@@ -251,7 +270,6 @@ static void follow_view(const struct view *view, int64_t now_s)
 
 		if (!(member->roles & ROLE_GTM) || member->is_indirect)
 			continue;
-		hash = hash_fixed(member->records[RECORD_ROSTER], hash);
 		if (!member_is_known_live(member))
 			continue;
 		CLEANUP(json_drop)
@@ -260,9 +278,7 @@ static void follow_view(const struct view *view, int64_t now_s)
 		(void)set_roster_entry(json_object_get(roster.table, "gtms"), &member->id,
 				       member->name, addresses);
 	}
-	for (size_t i = 0; hash != roster.records_hash && i < view->n_members; i++)
-		merge_roster(roster.table, view->members[i].records[RECORD_ROSTER], now_s);
-	roster.records_hash = hash;
+	merge_published_rosters(view, now_s);
 	for (size_t i = 0; i < ARRAY_LEN(roster_parts); i++)
 		follow_members(json_object_get(roster.table, roster_parts[i]), view, now_s);
 }
