@@ -53,6 +53,12 @@ static int64_t entry_time_s(const json_t *entry, size_t field)
 	return json_integer_value(json_array_get(entry, field));
 }
 
+/* A time at which a member must have gone, so that it no longer counts. */
+static int64_t long_gone_s(int64_t gone_s, int64_t now_s)
+{
+	return MIN(gone_s ?: now_s, now_s - GRACE_S);
+}
+
 static bool entry_is_valid(json_t *entry, int64_t now_s)
 {
 	json_int_t admitted_s, gone_s;
@@ -90,7 +96,8 @@ static bool set_roster_entry(json_t *part, const struct member_id *id, const cha
 	return entry_is_valid(entry, now_s) && json_object_set(part, key.at, entry) == 0;
 }
 
-static void merge_roster(json_t *table, struct span text, int64_t now_s)
+/* The members in an outdated table may have gone long ago, so each counts only once it is live. */
+static void merge_roster(json_t *table, struct span text, bool is_outdated, int64_t now_s)
 {
 	char why[160];
 	CLEANUP(json_drop)
@@ -104,10 +111,16 @@ static void merge_roster(json_t *table, struct span text, int64_t now_s)
 		json_t *part = conf_derive_object(table, roster_parts[i]);
 
 		json_object_foreach (json_object_get(other, roster_parts[i]), key, entry) {
-			if (member_id_parse(key, &id) && entry_is_valid(entry, now_s) &&
-			    entry_time_s(entry, AT_ADMITTED_S) >
-				    entry_time_s(json_object_get(part, key), AT_ADMITTED_S))
-				json_object_set(part, key, entry);
+			if (!member_id_parse(key, &id) || !entry_is_valid(entry, now_s))
+				continue;
+			if (entry_time_s(entry, AT_ADMITTED_S) <=
+			    entry_time_s(json_object_get(part, key), AT_ADMITTED_S))
+				continue;
+			if (is_outdated)
+				json_integer_set(
+					json_array_get(entry, AT_GONE_S),
+					long_gone_s(entry_time_s(entry, AT_GONE_S), now_s));
+			json_object_set(part, key, entry);
 		}
 	}
 }
@@ -185,7 +198,7 @@ json_t *roster_read(const char *state_dir)
 
 	if (state_dir && small_file_path(state_dir, ROSTER_FILE, path) == 0 &&
 	    small_file_check_regular(path) == 0 && state_file_load(&state_json, path, &text) == 0)
-		merge_roster(table, buf_span(&text), time(NULL));
+		merge_roster(table, buf_span(&text), false, time(NULL));
 	return summarize_roster(table, time(NULL));
 }
 
@@ -217,7 +230,7 @@ static int64_t member_gone_s(const struct view *view, const struct member_id *id
 	if (member && member->state != MEMBER_LEFT)
 		return member_is_known_live(member) ? 0 : gone_s;
 	if (was_forgotten_dead(view, id))
-		return MIN(gone_s ?: now_s, now_s - GRACE_S);
+		return long_gone_s(gone_s, now_s);
 	if (gone_s || view->is_incomplete || view->is_isolated)
 		return gone_s;
 	return now_s;
@@ -257,7 +270,8 @@ static void merge_published_rosters(const struct view *view, int64_t now_s)
 	roster.records_hash = hash;
 	for (size_t i = 0; i < n; i++) {
 		if (!member_ids_contain(view->evicted, &view->members[i].id))
-			merge_roster(roster.table, view->members[i].records[RECORD_ROSTER], now_s);
+			merge_roster(roster.table, view->members[i].records[RECORD_ROSTER],
+				     i >= view->n_members, now_s);
 	}
 }
 
@@ -315,7 +329,7 @@ static bool encode_roster(void *arg, struct buf *text)
 static int decode_roster(void *arg, struct span text)
 {
 	(void)arg;
-	merge_roster(roster.table, text, loop_wall_s(roster.env->loop));
+	merge_roster(roster.table, text, false, loop_wall_s(roster.env->loop));
 	return 0;
 }
 
