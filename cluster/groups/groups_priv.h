@@ -200,6 +200,9 @@ mono_t merged_view_run(struct groups *groups);
  * are ignored. Strings belong to the view. False: out of memory. */
 bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
 			    struct view_member *out);
+/* `out` must have its roles. */
+void member_view_copy_record(const struct member *member, enum record_kind record,
+			     struct view *view, struct view_member *out);
 struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member);
 /* Drops the reports that no view has used since the last sweep, or all. */
 void service_cache_sweep(struct groups *groups, bool drop_all);

@@ -392,11 +392,8 @@ static bool fill_forgotten(struct view_merge *merge, const struct view_source *s
 			  groups_forget_causes(merge->groups, source->member) == FORGET_DEPARTED;
 	out->has_secrets =
 		may_return ? view_cache_secrets(merge->cache, source->member) : UINT8_MAX;
-	const uint32_t roster = fact_record_key(RECORD_ROSTER);
-
-	if (!row && fact_is_allowed(roster, out->roles))
-		out->records[RECORD_ROSTER] =
-			view_bytes(view, facts_bytes(&source->member->facts, roster));
+	if (!row)
+		member_view_copy_record(source->member, RECORD_ROSTER, view, out);
 	return out->name && out->region;
 }
 

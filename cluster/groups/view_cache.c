@@ -191,14 +191,12 @@ static void decode_load_fact(struct groups *groups, const struct member *member,
 	}
 }
 
-static void copy_member_records(const struct member *member, struct view *view,
-				struct view_member *out)
+void member_view_copy_record(const struct member *member, enum record_kind record,
+			     struct view *view, struct view_member *out)
 {
-	for (enum record_kind record = 0; record < N_RECORD_KINDS; record++) {
-		if (fact_is_allowed(fact_record_key(record), out->roles))
-			out->records[record] = view_bytes(
-				view, facts_bytes(&member->facts, fact_record_key(record)));
-	}
+	if (fact_is_allowed(fact_record_key(record), out->roles))
+		out->records[record] =
+			view_bytes(view, facts_bytes(&member->facts, fact_record_key(record)));
 }
 
 /* Sets the fields that come from membership rather than from facts. */
@@ -225,7 +223,8 @@ bool member_view_from_facts(struct groups *groups, const struct member *member, 
 	if (!service_cache_describe(groups, member, view, out))
 		return false;
 	decode_load_fact(groups, member, view, out);
-	copy_member_records(member, view, out);
+	for (enum record_kind record = 0; record < N_RECORD_KINDS; record++)
+		member_view_copy_record(member, record, view, out);
 	(void)fact_unpack_drain(&groups->decoder, facts_bytes(&member->facts, FACT_DRAIN),
 				&out->draining, &out->staleness);
 	return out->name && out->region;
